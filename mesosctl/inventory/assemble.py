@@ -1,4 +1,12 @@
-"""Makes the `Cluster` from the values that were read: fills in what depends on the rest of the inventory."""
+"""Builds a `DeclaredCluster` from the values that were read from an inventory file.
+
+This fills in everything that depends on other keys, such as the masters' quorum, ZooKeeper ids and each host's SSH
+settings. It also adds what this machine has stored in the cluster's state folder: host keys, SSH keys, certificates and
+passwords. An "edition" is a numbered set of defaults for the inventory's keys.
+
+Problems are reported to the `SettingsReader`, which knows the line of each key, instead of being raised. In this
+module, `declared` maps the name of each host to the values that the inventory gives for it.
+"""
 
 from __future__ import annotations
 
@@ -21,16 +29,16 @@ from mesosctl.support.text import read_text
 from mesosctl.tasks.sections.ingress import Ingress
 
 HOST = "{host}"
-"""Stands for the host's name in the path of a file that each host has of its own."""
+"""The placeholder for a host's name in the path of a file that differs between hosts, such as its certificate."""
 
 _OPERATORS = ("mesos", "authentication", "operators")
 
 
 def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> DeclaredCluster:
-    """The cluster of an inventory's valid values.
+    """Return the cluster that the valid `values` of the inventory at `path` describe.
 
-    It is created even if values are missing, so that checks can look at the rest. If `reader` has an error, it must not
-    be used for anything else.
+    The cluster is built even if some values are missing, so that the later checks can examine the rest. If `reader` has
+    recorded an error, the result must not be used for anything else.
     """
     values = dict(values)
     has_lists = spec_lists.are_used(reader)
@@ -38,17 +46,24 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Decl
     name = values.pop("name", None) or _provisional_name(path, declared)
     ssh = values.pop("ssh", Ssh())
     ids = _provisional_ids(declared) if has_lists else _zookeeper_ids(declared, reader)
+
+    # Find the cluster's state folder on this machine.
     folder = _folder(name, path, ssh, declared)
     _check_format(ClusterState(folder), reader)
     stored = _known_hosts(folder, reader)
+
+    # Build the hosts.
     hosts = tuple(_host(key, given, _login(ssh, given, reader), ids.get(key)) for key, given in declared.items())
     hosts = _with_stored_keys(hosts, stored)
-    hosts = _with_stored_keys(gateways.told_apart(hosts), stored)  # the record's keys are stored under the new entries
+    # Hosts behind one gateway get new entries, and the host keys from the cluster record are stored under those.
+    hosts = _with_stored_keys(gateways.told_apart(hosts), stored)
     hosts = host_settings.applied(hosts, declared, values.pop(host_settings.KEY, {}), reader)
     hosts = learned.apply_addresses(
         hosts, learned.read(ClusterState(folder)).places
     )  # before certificates are compared
     hosts = _certified(hosts, values.get("mesos", Mesos()).tls, reader)
+
+    # Fill in the values that depend on other keys.
     if isinstance(values.get("distribution"), Clusterd) and not reader.given(("mesos", "prefix")):
         values["mesos"] = replace(values.get("mesos", Mesos()), prefix=Clusterd.PREFIX)
     if "no_proxy" in values:
@@ -56,6 +71,7 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Decl
     omits_edition = has_lists and "defaults" not in values
     if omits_edition:
         values["defaults"] = _cached_edition(ClusterState(folder))
+
     own = [values.pop(role, None) or section.model() for role, section in OWN.items()]
     cluster = DeclaredCluster(
         name=name,
@@ -73,13 +89,19 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Decl
         mesos=_mesos(values.pop("mesos", Mesos()), name, hosts, reader),
         **values,
     )
+
+    # Apply the defaults that depend on the cluster as a whole.
     cluster = _with_names(editions.without_unsupported_ingress(editions.with_first_edition(cluster, reader)))
     cluster = _secured(cluster, reader) if cluster.secure else cluster
     return editions.in_edition(cluster, cluster.defaults) if cluster.defaults else cluster
 
 
 def _cached_edition(state: ClusterState) -> int:
-    """The edition that this machine last saw on the servers. A run asks them again."""
+    """Return the edition of the defaults that this machine last saw on the servers, or the first edition if it saw
+    none.
+
+    This is provisional. A command that connects to the servers asks them again.
+    """
     if not state.record.exists():
         return editions.FIRST
     from mesosctl.model.record import read_cached
@@ -89,14 +111,19 @@ def _cached_edition(state: ClusterState) -> int:
 
 
 def _declared_hosts(values: dict[str, Any], reader: SettingsReader) -> Mapping[str, dict[str, Any]]:
-    """Takes the hosts out of the values, in whichever form the inventory has them."""
+    """Remove the hosts from `values`, and return the values of each host by its name.
+
+    An inventory gives its hosts either as a mapping `hosts`, or as one list for each role. Using both is an error.
+    """
     by_name: Mapping[str, dict[str, Any]] = values.pop("hosts", {})
     if not spec_lists.are_used(reader):
         return by_name
     if not reader.given(("hosts",)):
-        from mesosctl.inventory import lists  # only here: every command reads an inventory
+        # Imported only when needed, because every command loads this module.
+        from mesosctl.inventory import lists
 
         return lists.as_hosts(values, reader)
+
     for role, key in spec_lists.LISTS.items():
         if values.pop(key, None) is not None:
             message = "an inventory has either lists of hosts or `hosts`, not both"
@@ -106,13 +133,20 @@ def _declared_hosts(values: dict[str, Any], reader: SettingsReader) -> Mapping[s
 
 
 def _provisional_name(path: Path, declared: Mapping[str, dict[str, Any]]) -> str:
-    from mesosctl.inventory.unnamed import provisional_name  # it loads OpenSSL
+    """Return a name for a cluster whose inventory has none, derived from the file's path and the masters."""
+    # Imported only when needed, because it loads OpenSSL.
+    from mesosctl.inventory.unnamed import provisional_name
 
     masters = (given.get("address", name) for name, given in declared.items() if Role.MASTER in given.get("roles", ()))
     return provisional_name(path, masters)
 
 
 def _folder(name: str, path: Path, shared: Ssh, declared: Mapping[str, dict[str, Any]]) -> Path:
+    """Return the folder in which this machine keeps the cluster's state.
+
+    If several clusters have this name, choose the folder that knows most of the inventory's hosts. `shared` has the SSH
+    settings for all hosts.
+    """
     first, *others = namesakes(name)
     if not others:
         return first.folder
@@ -123,6 +157,10 @@ def _folder(name: str, path: Path, shared: Ssh, declared: Mapping[str, dict[str,
 
 
 def _with_exceptions(proxy: Proxy, no_proxy: NoProxy, reader: SettingsReader) -> Proxy:
+    """Return the proxy settings with the top-level key `no_proxy`, which is another way to write `proxy.no_proxy`.
+
+    The reader is told that the nested keys are at the lines of the top-level ones, so that later errors point there.
+    """
     if reader.given(("proxy", "no_proxy")):
         reader.complain(("no_proxy",), "`no_proxy` and `proxy.no_proxy` mean the same; remove one")
     reader.place(("proxy", "no_proxy"), reader.where(("no_proxy",)))
@@ -133,14 +171,22 @@ def _with_exceptions(proxy: Proxy, no_proxy: NoProxy, reader: SettingsReader) ->
 
 
 def _with_names(cluster: DeclaredCluster) -> DeclaredCluster:
+    """Return the cluster with DNS names turned on for its hosts, if they are enabled and the distribution supports
+    them.
+    """
     if not (cluster.names.enabled and cluster.can(Capability.NAMES)):
         return cluster
     return replace(cluster, hosts=tuple(replace(host, with_names=True) for host in cluster.hosts))
 
 
 def _secured(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluster:
-    """With the stored certificates and passwords, and new ones for what has none."""
-    from mesosctl.security import users, vault  # it loads OpenSSL
+    """Return a cluster that has `secure: true` with its certificates, passwords and users.
+
+    The stored ones are used, and new ones are generated for whatever has none. After an error, the cluster is returned
+    without them.
+    """
+    # Imported only when needed, because they load OpenSSL.
+    from mesosctl.security import users, vault
     from mesosctl.security.secured import secured
 
     if cluster.mesos.tls:
@@ -152,10 +198,12 @@ def _secured(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluste
             "credentials (docs/access.md#move-a-secured-cluster-to-your-own-certificates)",
         )
         return cluster
+
     if not reader.given(_OPERATORS):
         cluster = replace(cluster, mesos=_with_operators(cluster.mesos, "all"))
     if not cluster.hosts or any(host.roles == frozenset() for host in cluster.hosts):
         return cluster
+
     try:
         stored = vault.read(ClusterState(cluster.state_dir))
         cluster = replace(cluster, users=users.read(ClusterState(cluster.state_dir)))
@@ -166,12 +214,16 @@ def _secured(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluste
 
 
 def _with_operators(mesos: Mesos, who: str) -> Mesos:
+    """Return the settings with `mesos.authentication.operators` set to `who`, if there is any authentication."""
     granted = mesos.authentication
     return replace(mesos, authentication=replace(granted, operators=who)) if granted else mesos
 
 
 def _login(shared: Ssh, given: dict[str, Any], reader: SettingsReader) -> Ssh:
-    """A host's SSH settings. A user other than root uses sudo, unless the inventory says otherwise."""
+    """Return a host's SSH settings, which are the `shared` ones with the host's own laid over them.
+
+    A user other than root uses sudo, unless the inventory says otherwise.
+    """
     own = given.get("ssh", {})
     ssh = replace(shared, **own)
     if "sudo" in own or reader.given(("ssh", "sudo")):
@@ -192,6 +244,8 @@ def _host(name: str, given: dict[str, Any], ssh: Ssh, zookeeper_id: int | None) 
 
 
 def _with_stored_keys(hosts: tuple[Host, ...], stored: KnownHosts) -> tuple[Host, ...]:
+    """Return the hosts with the SSH host keys from this machine's known_hosts, unless they already have keys."""
+
     def with_keys(host: Host) -> Host:
         keys = () if host.host_keys else stored.lookup((host.entry, host.name), host.ssh.port)
         return replace(host, host_keys=keys) if keys else host
@@ -200,7 +254,9 @@ def _with_stored_keys(hosts: tuple[Host, ...], stored: KnownHosts) -> tuple[Host
 
 
 def _certified(hosts: tuple[Host, ...], tls: Tls | None, reader: SettingsReader) -> tuple[Host, ...]:
-    """The hosts with their certificates and keys for TLS."""
+    """Return the hosts with the certificates and keys that `mesos.tls` names. Only masters, agents and Marathon need
+    them.
+    """
     if not tls:
         return hosts
     certified = []
@@ -215,6 +271,11 @@ def _certified(hosts: tuple[Host, ...], tls: Tls | None, reader: SettingsReader)
 
 
 def _pem(name: str, pattern: str, sign: str, host: Host, reader: SettingsReader) -> str | None:
+    """Return the content of a host's PEM file, or None if it cannot be read.
+
+    `name` is "certificate" or "key", `pattern` is the path from the inventory, and `marker` is text that the file must
+    contain. An unreadable key is reported only if the command needs secrets.
+    """
     path = named_file(pattern.replace(HOST, host.name), reader)
     place = ("mesos", "tls", name)
     try:
@@ -224,6 +285,7 @@ def _pem(name: str, pattern: str, sign: str, host: Host, reader: SettingsReader)
             reason = error.strerror if isinstance(error, OSError) else "it is not PEM"
             reader.complain(place, f"the {name} of `{host.name}` cannot be read from {path}: {reason}")
         return None
+
     if sign not in content:
         reader.complain(place, f"{path} holds no {name}", expected=f"PEM, with {sign}")
     elif name == "key" and path.stat().st_mode & 0o077:
@@ -232,20 +294,26 @@ def _pem(name: str, pattern: str, sign: str, host: Host, reader: SettingsReader)
 
 
 def _mesos(mesos: Mesos, name: str, hosts: tuple[Host, ...], reader: SettingsReader) -> Mesos:
-    """Derives the cluster's name and quorum if the inventory does not set them."""
+    """Return the Mesos settings with the cluster's name and the masters' quorum, if the inventory does not set them."""
     masters = sum(host.has(Role.MASTER) for host in hosts)
     quorum = mesos.quorum if reader.given(("mesos", "quorum")) and mesos.quorum else masters // 2 + 1
     return replace(mesos, cluster=mesos.cluster or name, quorum=quorum)
 
 
 def _provisional_ids(declared: Mapping[str, dict[str, Any]]) -> dict[str, int]:
-    """The ids of a new ensemble. A run replaces them with those that the hosts have recorded."""
+    """Return ZooKeeper ids by host name, in the order of the hosts, as a new ensemble would get them.
+
+    A command that connects to the hosts replaces them with the ids that the hosts have recorded.
+    """
     members = [name for name, given in declared.items() if Role.ZOOKEEPER in given.get("roles", ())]
     return {name: number for number, name in enumerate(members, 1)}
 
 
 def _zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReader) -> dict[str, int]:
-    """The ids of the hosts with the role zookeeper: as given, or by position if none is given."""
+    """Return the ZooKeeper id of each host with the role zookeeper, by host name.
+
+    Either all these hosts must have a `zookeeper_id`, or none. If none has, they are numbered in order, with a warning.
+    """
     members = [name for name, given in declared.items() if Role.ZOOKEEPER in given.get("roles", ())]
     given = {name: declared[name]["zookeeper_id"] for name in members if "zookeeper_id" in declared[name]}
     for name, host in declared.items():
@@ -256,6 +324,7 @@ def _zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReade
                 involved=(("hosts", name, "roles"),),
                 severity=Severity.WARNING,
             )
+
     if any(reader.given(("hosts", name, "zookeeper_id")) for name in members):
         used = set(given.values())
         for name in members:
@@ -268,6 +337,7 @@ def _zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReade
                     suggestion=f"`zookeeper_id: {free}`",
                 )
         return given
+
     if members:
         numbers = ", ".join(f"{name}: {number}" for number, name in enumerate(members[:5], 1))
         reader.complain(
@@ -281,6 +351,10 @@ def _zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReade
 
 
 def _check_format(state: ClusterState, reader: SettingsReader) -> None:
+    """Report an error if a later release of mesosctl has converted the state folder to a new format.
+
+    Only such a release creates the file `format`, so any content is an error.
+    """
     try:
         stored = state.format.read_text(encoding="utf-8", errors="replace").strip()
     except FileNotFoundError:
@@ -304,7 +378,7 @@ def _known_hosts(folder: Path, reader: SettingsReader) -> KnownHosts:
 
 
 def _keys(state: ClusterState, reader: SettingsReader) -> Keys:
-    """The cluster's SSH keys, as far as `keys push` has made them."""
+    """Read the cluster's SSH keys from its state folder. Those that `keys push` has not created yet are empty."""
     texts = {}
     for file in (state.operator_public, state.node_public, state.node_key, state.replaced_keys):
         try:
@@ -314,6 +388,7 @@ def _keys(state: ClusterState, reader: SettingsReader) -> Keys:
         except (OSError, ValueError) as error:
             reader.complain(("name",), f"{file} cannot be read: {error}")
             texts[file] = ""
+
     private = texts[state.node_key]
     return Keys(
         operator_public=texts[state.operator_public].strip(),

@@ -1,7 +1,11 @@
-"""Checks that concern the whole cluster: values that are valid by themselves may not fit together.
+"""Checks that the values of an inventory fit together, after each has been found valid by itself.
 
-Each check reports the place of the wrong value. The reader drops reports that follow from a value which was invalid
-itself.
+`check_cluster` runs all checks. A check raises nothing. It calls `reader.complain` with the path of the key at fault,
+so that the message can show its line. `involved` lists the other keys that the problem depends on. The reader drops the
+report if one of those keys was already invalid, so that one mistake causes one message.
+
+The "bundled runtime" is mesosctl's own implementation of Mesos and Marathon. Other distributions, such as Apache Mesos
+and its fork Clusterd, lack some of its features, and `cluster.can(...)` says which.
 """
 
 from __future__ import annotations
@@ -22,6 +26,7 @@ from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
 
 _VOLATILE = ("/tmp", "/run", "/var/run", "/dev/shm")
+"""Directories that a reboot empties."""
 _SYSTEM = (
     "/bin",
     "/dev",
@@ -37,19 +42,21 @@ _SYSTEM = (
     "/var",
     "/var/lib",
 )
-"""A host stops working if one of these is closed to all but the user of a service."""
+"""Directories that the host itself needs. It stops working if only the user of a service can access one of them."""
 _SHARED = ("/boot", "/home", "/opt", "/tmp", "/usr/lib", "/usr/local", "/var/cache", "/var/log", "/var/tmp")
+"""Other directories of the operating system, which no service should have to itself."""
 _ONE_HOST_FLAGS = ("advertise_ip", "hostname", "ip", "ip6")
 """Flags that must differ from host to host."""
 
 
 def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report all contradictions to the reader."""
+    """Run all checks, and report their errors and warnings to the reader."""
     if not cluster.hosts:
         message = "the cluster has no hosts"
         expected = "lists such as `masters: [10.0.0.11]` and `agents: [10.0.0.21]`, or `hosts` with their roles"
         reader.complain(("hosts",), message, involved=_roles(()), expected=expected)
         return
+
     _names(cluster, reader)
     _addresses(cluster, reader)
     _ssh_addresses(cluster, reader)
@@ -57,6 +64,8 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     _lost_hosts(cluster, reader)
     _root(cluster, reader)
     _missing_roles(cluster, reader)
+
+    # These modules are imported only when needed, because every command reads an inventory and should start quickly.
     if cluster.with_role(Role.INGRESS):
         from mesosctl.inventory import ingress  # only here: every command reads an inventory
 
@@ -69,6 +78,7 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         from mesosctl.inventory import input_limits
 
         input_limits.check(cluster, reader)
+
     _alerts(cluster, reader)
     _ensemble(cluster, reader)
     _client_address(cluster, reader)
@@ -78,6 +88,7 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     _system_directories(cluster, reader)
     _disks(cluster, reader)
     host_settings.check(cluster, reader)
+
     _flags(cluster, reader)
     _clusterd(cluster, reader)
     _marathon_flags(cluster, reader)
@@ -88,6 +99,7 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     _volume_retention(cluster, reader)
     _task_limits(cluster, reader)
     _switches_of_the_bundled_runtime(cluster, reader)
+
     _marathon_principal(cluster, reader)
     _authentication(cluster, reader)
     _group_users(cluster, reader)
@@ -98,11 +110,13 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _names(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report hosts whose names differ only in case, and a host whose address is the name of another host."""
     names: dict[str, Host] = {}
     for host in cluster.hosts:
         first = names.setdefault(host.name.lower(), host)
         if first is not host:
             reader.complain(("hosts", host.name), f"`{host.name}` and `{first.name}` are the same name")
+
     for host in cluster.hosts:
         other = names.get(host.entry.lower())
         if other and other.name != host.name and other.entry != host.entry:
@@ -114,6 +128,7 @@ def _names(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _addresses(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report hosts with the same address. That is only a warning if their SSH ports differ."""
     seen: dict[str, Host] = {}
     for host in cluster.hosts:
         first = seen.setdefault(host.entry.lower(), host)
@@ -130,6 +145,9 @@ def _addresses(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _ssh_addresses(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report hosts that have different addresses in the cluster, but that SSH would reach at the same address and
+    port.
+    """
     seen: dict[tuple[object, ...], Host] = {}
     for host in cluster.hosts:
         ssh = host.ssh
@@ -156,6 +174,7 @@ def _ipv6(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _lost_hosts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report a current host whose address is listed in `lost_hosts`, which is for former hosts."""
     for host in cluster.hosts:
         if host.entry in cluster.lost_hosts:
             message = f"`{host.name}` has the address {host.entry}, which is listed in lost_hosts"
@@ -168,6 +187,7 @@ def _lost_hosts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _root(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report a host on which the SSH user cannot become root, and a sudo password that would not be used."""
     for host in cluster.hosts:
         involved = (("ssh", "sudo"), ("hosts", host.name, "ssh", "sudo"), ("ssh", "user"))
         if host.ssh.user != "root" and not host.ssh.sudo:
@@ -188,15 +208,21 @@ def _root(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _missing_roles(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report roles that depend on a role which no host has.
+
+    Agents and Marathon need a master. Marathon needs ZooKeeper, and so does a cluster with more than one master.
+    """
     zookeepers, masters, agents, marathons = (
         cluster.with_role(role) for role in (Role.ZOOKEEPER, Role.MASTER, Role.AGENT, Role.MARATHON)
     )
     everyone = _roles(cluster.hosts)
+
     if not masters:
         for role, hosts in (("agents", agents), ("Marathon", marathons)):
             if hosts:
                 message = f"{role} without a master: no host has the role master"
                 reader.complain(("hosts", hosts[0].name, "roles"), message, involved=everyone)
+
     if not zookeepers:
         if len(masters) > 1:
             message = f"{len(masters)} masters without ZooKeeper: no host has the role zookeeper"
@@ -207,6 +233,7 @@ def _missing_roles(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _ensemble(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report duplicate ZooKeeper ids, and warn of an even number of ZooKeeper servers."""
     members = cluster.with_role(Role.ZOOKEEPER)
     ids: dict[int, Host] = {}
     for host in members:
@@ -218,6 +245,7 @@ def _ensemble(cluster: DeclaredCluster, reader: SettingsReader) -> None:
                 ("hosts", host.name, "zookeeper_id"),
                 f"`{host.name}` and `{first.name}` have the same zookeeper_id {host.zookeeper_id}",
             )
+
     count = len(members)
     if members and count % 2 == 0:
         reader.complain(
@@ -231,12 +259,16 @@ def _ensemble(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _client_address(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Masters and Marathon reach every server at its host's address."""
+    """Report a `clientPortAddress` at which clients could not reach every ZooKeeper server.
+
+    Masters and Marathon connect to each server at its host's address, and the setting is the same for all servers.
+    """
     members = cluster.with_role(Role.ZOOKEEPER)
     try:
         address = ipaddress.ip_address(cluster.zookeeper.settings.get("clientPortAddress", "").strip("[]"))
     except ValueError:
         return  # A name may resolve to another address on each host.
+
     path = ("zookeeper", "settings", "clientPortAddress")
     if len(members) > 1 and not address.is_unspecified:
         message = f"all {len(members)} ZooKeeper servers would listen on {address}"
@@ -248,10 +280,12 @@ def _client_address(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _masters(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report a quorum that is not a majority of the masters or exceeds their number, and warn of an even number."""
     masters = cluster.with_role(Role.MASTER)
     count, quorum = len(masters), cluster.mesos.quorum
     if not masters:
         return
+
     if not count / 2 < quorum <= count:
         unsafe = "two halves could decide independently" if quorum <= count / 2 else "it can never be reached"
         reader.complain(
@@ -260,6 +294,7 @@ def _masters(cluster: DeclaredCluster, reader: SettingsReader) -> None:
             involved=_roles(cluster.hosts),
             expected=f"{count // 2 + 1}, or auto",
         )
+
     if count % 2 == 0:
         reader.complain(
             ("hosts", masters[-1].name, "roles"),
@@ -284,13 +319,13 @@ def _zookeeper_credentials(cluster: DeclaredCluster, reader: SettingsReader) -> 
 
 
 def _work_dirs(cluster: DeclaredCluster) -> dict[KeyPath, str]:
-    """The work directories of agents, by the key that sets them."""
+    """Return the work directories of the agents, by the path of the key that sets each."""
     own = {host.origin("work_dir"): host.work_dir for host in cluster.hosts if host.work_dir}
     return {("mesos", "agent", "work_dir"): cluster.mesos.agent.work_dir, **own}
 
 
 def _agent_flags(cluster: DeclaredCluster) -> dict[KeyPath, dict[str, str]]:
-    """The flags of agents, by the section whose key `flags` sets them."""
+    """Return the agents' flags, grouped by the path of the inventory section in whose `flags` they are set."""
     sections: dict[KeyPath, dict[str, str]] = {("mesos", "agent"): dict(cluster.mesos.agent.flags)}
     for host in cluster.hosts:
         for flag, value in host.flags.items():
@@ -299,17 +334,20 @@ def _agent_flags(cluster: DeclaredCluster) -> dict[KeyPath, dict[str, str]]:
 
 
 def _paths(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report a work directory or a ZooKeeper path that two services would share, and data that a reboot would erase."""
     master = ("mesos", "master", "work_dir")
     for host in cluster.with_role(Role.MASTER):
         if host.has(Role.AGENT) and cluster.mesos.master.work_dir == cluster.agent(host).work_dir:
             agent = host.origin("work_dir")
             message = "master and agent of one host would share their work_dir"
             reader.complain(agent if reader.given(agent) else master, message, involved=(master, agent))
+
     if cluster.mesos.zk_path == cluster.marathon.zk_path and cluster.with_role(Role.MARATHON):
         own = ("marathon", "zk_path")
         mesos = ("mesos", "zk_path")
         message = "Mesos and Marathon would share a path in ZooKeeper"
         reader.complain(own if reader.given(own) else mesos, message, involved=(own, mesos))
+
     for path, directory in (
         (master, cluster.mesos.master.work_dir),
         *_work_dirs(cluster).items(),
@@ -322,6 +360,7 @@ def _paths(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _alerts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report alerts that no host would send, or that several Alertmanagers would each send."""
     if not cluster.settings(Monitoring).alerts.has_receivers:
         return
     path, senders = ("monitoring", "alerts"), len(cluster.with_role(Role.MONITORING))
@@ -335,7 +374,9 @@ def _alerts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _service_directories(cluster: DeclaredCluster) -> list[tuple[KeyPath, str, Role]]:
-    """Key, path and role of each, except the agents' work_dir, which differs between hosts."""
+    """Return (key, directory, role) for each directory of a service, except the agents' `work_dir`, which differs by
+    host.
+    """
     zookeeper, mesos = cluster.zookeeper, cluster.mesos
     directories = (
         (("zookeeper", "data_dir"), zookeeper.data_dir, Role.ZOOKEEPER),
@@ -358,10 +399,15 @@ def _disks(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _system_directories(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """An error only where the directory cannot work: services that run as root can share one."""
+    """Report each directory of a service that is set to a directory of the operating system, such as /var.
+
+    That is an error only if it cannot work. Otherwise it is a warning, since a service that runs as root can share one.
+    """
+    # An SSH user other than root needs access to /home.
     has_logins = any(host.ssh.user != "root" for host in cluster.hosts)
     vital = (*_SYSTEM, "/home") if has_logins else _SYSTEM
     work_dirs = [(path, directory, Role.AGENT) for path, directory in _work_dirs(cluster).items()]
+
     for path, directory, role in (*_service_directories(cluster), *work_dirs):
         is_root = cluster.zookeeper.user == "root" if role is Role.ZOOKEEPER else role is not Role.MONITORING
         service = "mesos" if role is Role.AGENT else path[0]
@@ -377,6 +423,9 @@ def _system_directories(cluster: DeclaredCluster, reader: SettingsReader) -> Non
 
 
 def _flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report flags such as `ip`, which must differ between hosts, if they are set for several masters or agents at
+    once.
+    """
     for program, role, flags in (
         ("master", Role.MASTER, cluster.mesos.master.flags),
         ("agent", Role.AGENT, cluster.mesos.agent.flags),
@@ -393,12 +442,17 @@ def _flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report a `mesos.prefix` that does not suit Clusterd, and Clusterd's own flags in a cluster that does not run
+    it.
+    """
     source = cluster.distribution
     if isinstance(source, Clusterd) and cluster.mesos.prefix != source.PREFIX:
         message = f"Clusterd's packages install to {source.PREFIX}"
         reader.complain(("mesos", "prefix"), message, involved=(("distribution",),), expected="no mesos.prefix")
+
     if not cluster.can(Capability.KNOWN_FLAGS):
-        return  # a tarball, a package of any name and a preinstalled Mesos may be Clusterd
+        # A tarball, a package of any name or a preinstalled Mesos may in fact be Clusterd.
+        return
     for section, flags in ((("mesos", "master"), cluster.mesos.master.flags), *_agent_flags(cluster).items()):
         for flag in (flag for flag in flags if flag in CLUSTERD_FLAGS):
             reader.complain(
@@ -410,7 +464,7 @@ def _clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _marathon_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """The bundled Marathon does not start with an unknown flag. Other Marathons may have more flags."""
+    """Report unknown flags, with which the bundled Marathon would not start. Other Marathons may have more flags."""
     if not cluster.can(Capability.KNOWN_FLAGS):
         return
     known = marathon_flags()
@@ -421,6 +475,9 @@ def _marathon_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _isolation(cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
+    """Report unknown names in the agents' flag `isolation`, unless modules may add isolators or the value is in a
+    file.
+    """
     value = flags.get("isolation", "")
     modules = cluster.can(Capability.MODULES) and ("modules" in flags or "modules_dir" in flags)
     if modules or value.startswith("file://"):
@@ -433,7 +490,10 @@ def _isolation(cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str]
 
 
 def _unsupported_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Warnings, not errors: the programs start with these flags, and existing inventories may have them."""
+    """Warn of flags that the bundled runtime accepts but ignores.
+
+    These are not errors, because the programs start with these flags, and existing inventories may have them.
+    """
     if not cluster.can(Capability.KNOWN_FLAGS):
         return
     for program, section, flags in (
@@ -449,11 +509,13 @@ def _unsupported_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None
 
 
 def _task_variables(cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
+    """Warn if the agents' flag `executor_environment_variables` is not a JSON object of strings."""
     flag = "executor_environment_variables"
     text = flags.get(flag)
     if text is None or not cluster.can(Capability.KNOWN_FLAGS) or text.startswith("file://"):
         return
-    import json  # few inventories need it, and validate starts faster without
+    # Imported here, because few inventories need it, and `mesosctl validate` starts faster without it.
+    import json
 
     with suppress(ValueError):
         variables = json.loads(text)
@@ -485,6 +547,7 @@ def _task_limits(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _switches_of_the_bundled_runtime(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Warn of options that are turned on although only the bundled runtime has them."""
     involved = (("distribution",),)
     if cluster.mesos.quick_detection and not cluster.can(Capability.QUICK_DETECTION):
         message = "`mesos.quick_detection` has no effect: only the bundled master has it"
@@ -495,7 +558,11 @@ def _switches_of_the_bundled_runtime(cluster: DeclaredCluster, reader: SettingsR
 
 
 def _marathon_principal(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """`init` writes the flag, and its user may choose another principal later."""
+    """Warn if a flag makes Marathon log in to Mesos as one principal with the secret of another.
+
+    This happens because `mesosctl init` writes that flag, and the user may later choose another principal in
+    `mesos.authentication`.
+    """
     flag, granted = "mesos_authentication_principal", cluster.mesos.authentication
     principal = cluster.marathon.flags.get(flag)
     has_own_secret = any(name.startswith("mesos_authentication_secret") for name in cluster.marathon.flags)
@@ -512,6 +579,7 @@ def _group_users(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _separation_of_tasks(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report `hardening` options that cannot work without a `task_user`, or without the bundled runtime."""
     hardening = cluster.hardening
     if hardening.no_new_privileges and not hardening.task_user:
         message = "tasks run as root, which has all privileges"
@@ -537,6 +605,11 @@ def _registry_logins(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _authentication(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Check `mesos.authentication` and the settings that refer to its principals.
+
+    Each principal that is named must have a credential, and no secret may contain a quotation mark or a backslash. If
+    frameworks or operators must authenticate, there must be a credential for Marathon or for an operator.
+    """
     granted = cluster.mesos.authentication
     principals = granted.credentials if granted else {}
     for admin in cluster.hardening.admin_credentials or ():
@@ -547,6 +620,7 @@ def _authentication(cluster: DeclaredCluster, reader: SettingsReader) -> None:
                 expected="a principal of mesos.authentication.credentials",
                 suggestion=nearest(admin, principals),
             )
+
     if not granted:
         return
     place = ("mesos", "authentication")
@@ -554,11 +628,13 @@ def _authentication(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         if any(character in '"\\' for character in secret.value or ""):
             message = f"the secret of `{principal}` has a quotation mark or a backslash"
             reader.complain((*place, "credentials", principal), message)
+
     for key, named in (("agents", granted.agents), ("marathon", granted.marathon)):
         if named and named not in granted.credentials:
             near = nearest(named, granted.credentials)
             expected = "a principal of mesos.authentication.credentials"
             reader.complain((*place, key), f"there is no credential for `{named}`", expected=expected, suggestion=near)
+
     if granted.frameworks and not granted.marathon and cluster.with_role(Role.MARATHON):
         message = "frameworks need a credential, but none is set for Marathon"
         reader.complain(place, message, involved=((*place, "marathon"), (*place, "frameworks")), expected="marathon: …")
@@ -569,5 +645,5 @@ def _authentication(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _roles(hosts: tuple[Host, ...]) -> tuple[KeyPath, ...]:
-    """The roles of all hosts, including hosts that could not be read."""
+    """Return the key paths of all hosts' roles, for `involved`. They also cover hosts that could not be read."""
     return (("hosts", ANY), *(("hosts", host.name, "roles") for host in hosts))

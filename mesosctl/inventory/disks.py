@@ -1,4 +1,8 @@
-"""Checks the data disks of agents against each other, and against the directories of the services."""
+"""Checks the data disks that an inventory gives to agents, against each other and against the services' directories.
+
+This is one of the checks of `mesosctl.inventory.checks`. Problems are reported to the `SettingsReader`, at the line of
+the disk.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,12 @@ def check(
     volatile: Collection[str],
     reader: SettingsReader,
 ) -> None:
-    """`reserved` are the directories of the operating system, and a reboot empties the `volatile` ones."""
+    """Report each disk of an agent that overlaps with another disk or directory on its host, or lacks a size that it
+    needs.
+
+    `directories` are those of the services. `reserved` are the directories of the operating system, and `volatile` are
+    those that a reboot empties.
+    """
     for host in cluster.with_role(Role.AGENT):
         agent = cluster.agent(host)
         taken = {path: ".".join(key) for key, path, role in directories if host.has(role)}
@@ -32,6 +41,7 @@ def check(
 
 
 def _problems(disk: Disk, taken: dict[str, str], reserved: Collection[str]) -> Iterator[tuple[str, str]]:
+    """Yield (message, what is expected instead) for each problem of a disk. `taken` says what each used path is for."""
     own_place = "a directory that only this disk uses, such as /mnt/db"
     if disk.path in reserved:
         yield f"{disk.path} belongs to the operating system", own_place

@@ -1,7 +1,8 @@
-"""Edits the text of a YAML document, and keeps everything else: comments, order, quotes and line ends.
+"""Edits the text of a YAML document, such as an inventory, and keeps its comments, order, quotes and line ends.
 
-Each edit says what the document must contain afterwards, and is checked against that. So an anchor, or a layout that
-nobody has thought of, can make an edit fail, but cannot make it change something else.
+An edit is made of "splices", which each replace a range of the text. It also states which values the document must have
+afterwards. The new text is parsed and compared with that. So an anchor or an unforeseen layout can make an edit fail
+with `UnsafeEdit`, but cannot make it change anything else.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.yaml_parser import find_end_of_flow_entry, parse_yaml
 
 ItemChange = Callable[[str], Sequence[str]]
-"""The items that take the place of an item of a list: none, itself, or others."""
+"""A function that returns the items that replace one item of a list: none, the item itself, or others."""
 
 
 class UnsafeEdit(Exception):
@@ -27,13 +28,19 @@ class UnsafeEdit(Exception):
 
 
 class _Splice(NamedTuple):
+    """The replacement of the characters from `start` up to `end` by `text`."""
+
     start: int
     end: int
     text: str
 
 
 class Document:
-    """Immutable: every edit returns a new document, or raises UnsafeEdit."""
+    """A YAML document whose top level is a mapping.
+
+    It is immutable. Every edit returns a new document, or raises UnsafeEdit. A `path` is the sequence of keys that
+    leads to a value.
+    """
 
     def __init__(self, data: bytes) -> None:
         self.data = data
@@ -47,6 +54,7 @@ class Document:
         self._root = root
 
     def node(self, path: KeyPath) -> nodes.Node | None:
+        """Return the node of the value at a path, or None if there is no such key."""
         node: nodes.Node = self._root
         for key in path:
             if not isinstance(node, nodes.Mapping) or key not in node.entries:
@@ -55,16 +63,18 @@ class Document:
         return node
 
     def value(self, path: KeyPath) -> Any:
-        """As dictionaries, lists and texts; None for `null` and for a key that is missing."""
+        """Return the value at a path as dictionaries, lists and strings. Return None for `null` and for a missing
+        key.
+        """
         node = self.node(path)
         return _plain(node) if node else None
 
     def items(self, path: KeyPath) -> list[str]:
-        """The values of a list, which may be written as text."""
+        """Return the items of the list at a path. It may also be written as one string, with commas or spaces."""
         return _items(self.value(path))
 
     def line_numbers(self, path: KeyPath) -> range:
-        """The lines of a key and its value, counted from 1. Comments above the key are not among them."""
+        """Return the lines of a key and its value, counted from 1. Comments above the key are not included."""
         key = self._key(path).mark
         last = key.line
         for number in range(key.line + 1, len(self._starts) + 1):
@@ -76,7 +86,10 @@ class Document:
         return range(key.line, last + 1)
 
     def with_value(self, path: KeyPath, value: str, *, written: str = "") -> Document:
-        """With another single value for a key that exists. `written` is its YAML, if that is not the value itself."""
+        """Return the document with a new scalar value for an existing key.
+
+        `written` is the YAML text for the value, if that differs from the value itself.
+        """
         node = self.node(path)
         if not isinstance(node, nodes.Scalar):
             raise UnsafeEdit
@@ -85,7 +98,11 @@ class Document:
         return self._edited([_Splice(start, end, gap + (written or value))], {path: value})
 
     def with_key(self, path: KeyPath, value: Any, written: str, *, line: int = 0) -> Document:
-        """With a new key in this line; by default before the other keys of its mapping."""
+        """Return the document with a new key, whose `value` has the YAML text `written`.
+
+        The key is inserted at `line`, or by default before the other keys of its mapping. In braces it always comes
+        first.
+        """
         mapping = self.node(path[:-1])
         if not isinstance(mapping, nodes.Mapping):
             raise UnsafeEdit
@@ -100,10 +117,11 @@ class Document:
 
     @property
     def end_line(self) -> int:
-        """The line after the last one."""
+        """The number of the line after the last one, at which `with_key` appends to the document."""
         return len(self._starts) + 1
 
     def without_key(self, path: KeyPath) -> Document:
+        """Return the document without a key and its value."""
         start, end = self._span(path)
         if not self._is_in_braces(path):
             return self._edited([_Splice(start, end, "")], {path: _REMOVED})
@@ -115,13 +133,15 @@ class Document:
     def with_sibling(
         self, path: KeyPath, key: str, value: Any, rewrite: Callable[[str], str] = str, *, keep: bool
     ) -> Document:
-        """With a copy of a key's text under another key, after the original or in its place.
+        """Return the document with a copy of the entry at `path` under the new name `key`.
 
-        `rewrite` changes the text of the copy so that it has this `value`.
+        With `keep`, the copy follows the original. Otherwise it replaces the original. `rewrite` can change the text of
+        the copy, and `value` is what the copy must contain after that.
         """
         start, end = self._span(path)
         old = self._key(path)
         lines = self._text[start : self._offset(old.mark)] + flow(key) + self._text[self._offset(old.end) : end]
+
         changes = {(*path[:-1], key): value}
         if keep:
             separator = ", " if self._is_in_braces(path) else self._line_end_before(end)
@@ -129,7 +149,11 @@ class Document:
         return self._edited([_Splice(start, end, rewrite(lines))], {path: _REMOVED, **changes})
 
     def with_items(self, changes: Mapping[KeyPath, ItemChange]) -> Document:
-        """With the items of these lists changed. They are edited together, because one may be an alias of another."""
+        """Return the document with each item of these lists replaced by what the list's function returns for it.
+
+        The lists are edited together, because one may be an alias of another. Their shared text is then changed only
+        once.
+        """
         splices: dict[int, list[_Splice]] = {}
         expected = {}
         for path, change in changes.items():
@@ -142,7 +166,10 @@ class Document:
         return self._edited([splice for of_list in splices.values() for splice in of_list], expected)
 
     def with_last_item(self, key: str, item: str) -> Document:
-        """With one more item in a top-level list, which is created if it is missing."""
+        """Return the document with an item appended to a top-level list, unless the list already has it.
+
+        A missing list is created at the end of the document.
+        """
         node, items = self.node((key,)), self.items((key,))
         if item in items:
             return self
@@ -150,6 +177,8 @@ class Document:
             return self.with_items({(key,): lambda old: [old, item] if old == items[-1] else [old]})
         if node is None:
             return self.with_key((key,), [item], flow((item,)), line=self.end_line)
+
+        # The key exists, but has no items: its value is `[]`, `null` or empty.
         start = self._offset(node.mark)
         if isinstance(node, nodes.Sequence):
             return self._edited([_Splice(start + 1, start + 1, flow(item))], {(key,): [item]})
@@ -158,6 +187,7 @@ class Document:
         return self._edited([_Splice(start, end, gap + flow((item,)))], {(key,): [item]})
 
     def _changed(self, path: KeyPath, change: ItemChange) -> list[_Splice]:
+        """Return the splices that apply `change` to each item of the list at `path`."""
         is_text = isinstance(self.node(path), nodes.Scalar)
         splices = []
         for item, start, end in self._spans(path):
@@ -170,11 +200,17 @@ class Document:
         return splices
 
     def _replaced(self, start: int, end: int, written: Sequence[str], *, is_text: bool) -> _Splice:
-        """Puts any number of items in the place of one. Its comment stays with the first of them."""
+        """Return the splice that replaces the list item from `start` to `end` by the YAML texts in `written`, or
+        removes it.
+
+        A comment after the item stays with the first replacement. `is_text` says that the list is written as one
+        string.
+        """
         line_start = self._text.rfind("\n", 0, start) + 1
         line_end = self._text.find("\n", end) + 1 or len(self._text)
         before, after = self._text[line_start:start], self._text[end:line_end]
         is_alone = re.fullmatch(r"\s*(- +)?", before) and re.fullmatch(r"\s*,?\s*(#.*\s*)?", after)
+
         if is_alone and not written:
             return _Splice(line_start, line_end, "")
         if is_alone and (is_text or "-" in before) and not after.lstrip().startswith(","):
@@ -182,30 +218,38 @@ class Document:
             return _Splice(start, line_end, written[0] + after + (more and self._line_end_before(line_end) + more))
         if written:
             return _Splice(start, end, ", ".join(written))
+
+        # Remove the item together with the separator after it, or else with the one before it.
         if separator := re.match(r"[ \t]*,[ \t]*(?=[^\s#])|[ \t]*,|[ \t]+(?=[^\s#\]])", after):
             return _Splice(start, end + separator.end(), "")
         return _Splice(line_start + len(re.sub(r"(?<=\S)[ \t]*,?[ \t]*$", "", before)), end, "")
 
     def _emptied(self, path: KeyPath) -> list[_Splice]:
-        """A list without items is written `[]`, because `null` may mean something else."""
+        """Return the splices that remove all items of a list. It is then written `[]`, because `null` may mean
+        something else.
+        """
         node = self.node(path)
         if isinstance(node, nodes.Scalar):
             start, end = self._offset(node.mark), self._offset(node.end)
             return [_Splice(start, end, "[]" + (self._newline if self._text[:end].endswith("\n") else ""))]
+
         splices = self._changed(path, lambda item: [])
         colon = self._text.index(":", self._offset(self._key(path).end)) + 1
         is_flow = re.match(r"(\s|#.*|&\S+)*\[", self._text[colon:])
         return splices if is_flow else [*splices, _Splice(colon, colon, " []")]
 
     def _spans(self, path: KeyPath) -> list[tuple[str, int, int]]:
-        """Each item of a list, with its start and end in the text."""
+        """Return each item of a list with its start and its end in the text."""
         node = self.node(path)
         if isinstance(node, nodes.Sequence):
             scalars = (item for item in node.items if isinstance(item, nodes.Scalar))
             return [(item.text, self._offset(item.mark), self._offset(item.end)) for item in scalars]
+
+        # The list is written as one string, so search for its words in order.
         assert isinstance(node, nodes.Scalar)
         spans, position = [], self._offset(node.mark)
-        if self._text[position] in "|>":  # the header of a block may have a comment
+        # Skip the header line of a block scalar, because it may have a comment.
+        if self._text[position] in "|>":
             position = self._line_start(node.mark.line + 1)
         for word in self.items(path):
             start = self._text.find(word, position, self._offset(node.end))
@@ -216,14 +260,19 @@ class Document:
         return spans
 
     def _edited(self, splices: Sequence[_Splice], changes: Mapping[KeyPath, Any]) -> Document:
-        """The document after the splices, which must differ from this one by exactly these changes."""
+        """Return the document after the splices. Raise UnsafeEdit unless it differs from this one by exactly `changes`.
+
+        `changes` has the new value for each path, or `_REMOVED`.
+        """
         text = self._text
         for splice in sorted(splices, reverse=True):
             text = text[: splice.start] + splice.text + text[splice.end :]
         edited = Document(self._bom + text.encode())
+
         expected, actual = self.value(()), edited.value(())
         for path, value in changes.items():
             expected = _with_change(expected, path, value)
+            # A list may be written as one string, so compare its items.
             if isinstance(value, list):
                 actual = _with_change(actual, path, edited.items(path))
         if actual != expected:
@@ -237,12 +286,12 @@ class Document:
         return parent.entries[path[-1]][0]
 
     def _is_in_braces(self, path: KeyPath) -> bool:
-        """Whether a key is in a mapping such as `{a: 1, b: 2}`. The keys of the document itself always need lines."""
+        """Return whether a key is in a mapping such as `{a: 1, b: 2}`. Top-level keys are always treated as lines."""
         parent = self.node(path[:-1])
         return len(path) > 1 and isinstance(parent, nodes.Mapping) and parent.is_flow
 
     def _span(self, path: KeyPath) -> tuple[int, int]:
-        """The start and end of a key with its value: whole lines, unless it is in braces."""
+        """Return the start and the end of a key with its value. These are whole lines, unless the key is in braces."""
         if self._is_in_braces(path):
             key = self._key(path).mark
             return self._offset(key), self._offset(find_end_of_flow_entry(self._text, key))
@@ -253,7 +302,7 @@ class Document:
         return self._starts[number - 1] if number <= len(self._starts) else len(self._text)
 
     def _line_end_before(self, offset: int) -> str:
-        """The line end that is missing if the file ends here without one."""
+        """Return a line end if the text before `offset` lacks one, as at the end of some files, or else ""."""
         return self._newline if offset and self._text[offset - 1] not in "\r\n" else ""
 
     def _offset(self, mark: nodes.Mark) -> int:
@@ -261,6 +310,7 @@ class Document:
 
 
 _REMOVED = object()
+"""Stands for a removed key in the expected changes of an edit."""
 
 
 def _give_up(mark: nodes.Mark, message: str) -> None:
@@ -282,7 +332,10 @@ def _items(value: Any) -> list[str]:
 
 
 def _with_change(mapping: Any, path: KeyPath, value: Any) -> Any:
-    """A mapping that loses its last key becomes `null`, as its text does."""
+    """Return a copy of nested dictionaries with the value at `path` set, or removed if `value` is `_REMOVED`.
+
+    A mapping that loses its last key becomes None, because its YAML text then means `null`.
+    """
     if not isinstance(mapping, dict | None):
         raise UnsafeEdit
     changed = copy.copy(mapping) or {}

@@ -1,6 +1,9 @@
-"""The kinds that read a mapping with known keys, such as `zookeeper:`, into a dataclass.
+"""Reads a YAML mapping with known keys, such as the inventory's `zookeeper:` section, into a dataclass.
 
-The keys are declared on the fields of that dataclass, as `mesosctl.settings.fields` shows.
+The classes here are "kinds". A kind reads one type of value from a YAML node, reports what is wrong with it to the
+`SettingsReader`, and provides the JSON Schema for that value. Its `read` returns `INVALID` for a value that it has
+reported as unusable. The keys of a section are declared on the fields of its dataclass, as `mesosctl.settings.fields`
+shows.
 """
 
 from __future__ import annotations
@@ -117,6 +120,7 @@ class Section(Kind):
         return self._by_word[meant].name if meant else ""
 
     def schema(self) -> dict[str, Any]:
+        """Return the JSON Schema of the section, in which the synonyms of a key appear as deprecated keys."""
         properties: dict[str, Any] = {}
         for key in self.keys.values():
             described = key.kind.schema()
@@ -136,7 +140,9 @@ class Section(Kind):
 
 
 class Overrides(Kind):
-    """A section that is read into a dictionary of only the given keys, to be laid over other values later."""
+    """A section that is read into a dictionary of only the keys that are present, so that it can override other
+    values.
+    """
 
     def __init__(self, section: Section) -> None:
         self.section = section
@@ -185,7 +191,10 @@ class Abbreviated(Section):
 
 
 class Variants(Kind):
-    """A value that is either one of several words, or one of several sections, told apart by their first keys."""
+    """A value that is either one of several words, or one of several sections.
+
+    The first key that a section declares identifies it: a mapping is read by the first section whose first key it has.
+    """
 
     def __init__(self, words: Choice, *sections: Section) -> None:
         self.words = words
@@ -209,7 +218,8 @@ class Variants(Kind):
 
 def _describe_default_and_example(key: Key) -> dict[str, Any]:
     """Return the entries `default` and `examples` of a key's JSON Schema."""
-    import yaml  # only here: commands that read no inventory import this module too
+    # Imported here, because commands that read no inventory import this module too, and need not load yaml.
+    import yaml
 
     shown: dict[str, Any] = {}
     if key.default is None or isinstance(key.default, (str, int, float)):

@@ -1,4 +1,4 @@
-"""The values that reading an inventory produces, where Python has no type for them."""
+"""The types of two values in an inventory for which Python has no suitable type: secrets and proxy URLs."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class Secret:
     value: str | None = field(repr=False)
 
     def reveal(self) -> str:
-        """The secret's value. Raises InventoryError if the reference could not be resolved."""
+        """Return the secret's value. Raise InventoryError if its reference could not be resolved."""
         if self.value is None:
             raise InventoryError(f"secret {self.reference} has no value", fix="set the variable or create the file")
         return self.value

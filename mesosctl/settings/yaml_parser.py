@@ -1,8 +1,8 @@
-"""Parses YAML into a tree of nodes that know their place.
+"""Parses the YAML of an inventory into a tree of nodes that record their line and column, for error messages and edits.
 
-The tree is built from libyaml's events, which gives control over depth, aliases and duplicate keys: aliases become the
-node that they name (an alias within itself is an error), `<<` is merged, and tags are refused. Scalars stay text; the
-expected type interprets them later.
+The tree is built directly from libyaml's events, which gives control over the depth of nesting, aliases and duplicate
+keys. An alias becomes the node that it refers to, and an alias inside its own anchor is an error. Merge keys (`<<`) are
+applied, and tags are refused. Scalars stay text, and are interpreted later according to the type of their key.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from mesosctl.settings.nodes import Mapping, Mark, Node, Scalar, Sequence
 
 MAX_DEPTH = 40
 MAX_MERGED = 1_000_000
-"""Entries that merge keys may copy, all together."""
+"""How many entries all merge keys (`<<`) of a document may copy together."""
 
 _SYNTAX = {
     "found character that cannot start any token": "this character cannot start a value; quote the value",
@@ -31,13 +31,18 @@ _SYNTAX = {
     "found unexpected ':'": "unexpected `:`; quote a value that ends with one",
     "found unexpected end of stream": "a quote that is not closed",
 }
+"""Clearer wordings for libyaml's syntax errors."""
 
 
 Complain = Callable[[Mark, str], object]
+"""A callback that reports an error, given its position and a message."""
 
 
 def parse_yaml(text: str, complain: Complain) -> Node | None:
-    """Return the tree of the only document in `text`, or None if it is empty. Calls `complain` for every error."""
+    """Return the tree of the only document in `text`, and call `complain` for each error in it.
+
+    Return None if the text is empty, or if an error makes it impossible to continue, such as a syntax error.
+    """
     builder = _Builder(complain)
     loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)(text)
     try:
@@ -54,7 +59,10 @@ def parse_yaml(text: str, complain: Complain) -> Node | None:
 
 
 def find_end_of_flow_entry(text: str, key: Mark) -> Mark:
-    """Return where the value of a key ends, in a mapping that is written in braces. `text` is a valid document."""
+    """Return where the value of the key at `key` ends, in a mapping that is written in braces.
+
+    `text` must be a valid document.
+    """
     end, depth = key, 0
     for token in yaml.scan(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
         if _mark(token.start_mark) < key:
@@ -70,10 +78,12 @@ def find_end_of_flow_entry(text: str, key: Mark) -> Mark:
 
 
 def _mark(mark: Any) -> Mark:
+    """Convert a position of libyaml, which counts from 0, to a `Mark`, which counts from 1."""
     return Mark(mark.line + 1, mark.column + 1)
 
 
 def _syntax(error: yaml.MarkedYAMLError, text: str) -> str:
+    """Return a message for a syntax error. The faulty line is examined to recognize some common mistakes."""
     problem = error.problem or "not YAML"
     mark = error.problem_mark
     lines = text.splitlines()
@@ -85,21 +95,25 @@ def _syntax(error: yaml.MarkedYAMLError, text: str) -> str:
             return "remove the lines with ```, which are Markdown"
         if "mapping values are not allowed" in problem and re.fullmatch(r" +[\w.-]+", line[: mark.column]):
             return "a key that is indented below a value; a key has either a value or further keys, not both"
+
     return _SYNTAX.get(problem, problem)
 
 
 class _Builder:
-    """Builds nodes from YAML events."""
+    """Builds the tree of nodes from YAML events, which are passed to `feed` one by one."""
 
     def __init__(self, complain: Complain) -> None:
         self.root: Node | None = None
         self.wants_more = True
+        """False after an error that ends the parsing."""
         self._complain = complain
         self._open: list[_Frame] = []
+        """The lists and mappings that have begun and not yet ended, the innermost last."""
         self._anchors: dict[str, Node] = {}
         self._merged = 0
 
     def feed(self, event: Any) -> None:
+        """Add what one YAML event describes to the tree."""
         mark = _mark(event.start_mark)
         if isinstance(event, yaml.DocumentStartEvent):
             self._document(mark)
@@ -125,14 +139,17 @@ class _Builder:
             self._abandon(mark, "a second YAML document; an inventory has only one")
 
     def _abandon(self, mark: Mark, message: str) -> None:
+        """Report an error, and stop parsing."""
         self._complain(mark, message)
         self.wants_more = False
 
     def _tag(self, event: Any, mark: Mark) -> None:
+        """Report an error if the event has a tag other than those that mark a string."""
         if event.tag not in (None, "!", "tag:yaml.org,2002:str"):
             self._complain(mark, "YAML tags (`!…`) are not supported")
 
     def _alias(self, anchor: str | None, mark: Mark) -> Node:
+        """Return the node that an alias refers to. If the alias is invalid, report that and return an empty scalar."""
         node = self._anchors.get(anchor or "")
         if node is None:
             self._complain(mark, f"`*{anchor}` refers to an anchor `&{anchor}` that is not defined above")
@@ -143,17 +160,20 @@ class _Builder:
         return Scalar(mark, mark, "", True)
 
     def _start(self, event: Any, node: Node) -> Node:
+        """Add a new node to the tree, remember its anchor if it has one, and return the node."""
         if event.anchor:
             self._anchors[event.anchor] = node
         self._add(node)
         return node
 
     def _push(self, node: Node, mark: Mark) -> None:
+        """Make a list or a mapping the innermost open collection, to which the following nodes are added."""
         if len(self._open) >= MAX_DEPTH:
             self._abandon(mark, f"nested deeper than {MAX_DEPTH} levels")
         self._open.append(_Frame(node))
 
     def _add(self, node: Node) -> None:
+        """Add a node to the innermost open collection: as an item of a list, or as a key or a value of a mapping."""
         if not self._open:
             self.root = node
             return
@@ -167,6 +187,9 @@ class _Builder:
             frame.key = None
 
     def _entry(self, frame: _Frame, key: Node, value: Node) -> None:
+        """Add a key and its value to an open mapping, or report why not. The value of `<<` is kept until the mapping
+        ends.
+        """
         assert isinstance(frame.node, Mapping)
         if not isinstance(key, Scalar):
             self._complain(key.mark, "a list or mapping as a key")
@@ -181,7 +204,10 @@ class _Builder:
             frame.node.entries[key.text] = (key, value)
 
     def _merge(self, node: Mapping, merges: list[Node]) -> None:
-        """Merge mappings. The mapping's own keys win, then those of earlier ones."""
+        """Copy the entries of the mappings that `<<` refers to into `node`.
+
+        The mapping's own keys take precedence, and then those of the mappings that are listed earlier.
+        """
         for merge in merges:
             for source in merge.items if isinstance(merge, Sequence) else [merge]:
                 if not isinstance(source, Mapping):
@@ -197,8 +223,10 @@ class _Builder:
 
 @dataclass(slots=True)
 class _Frame:
-    """A collection that is still open."""
+    """A list or a mapping whose end has not been reached yet."""
 
     node: Node
     key: Node | None = None
+    """In a mapping, the key whose value comes next."""
     merges: list[Node] = field(default_factory=list)
+    """The values of the mapping's `<<` keys."""
