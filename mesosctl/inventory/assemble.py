@@ -45,22 +45,24 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Decl
     declared = _declared_hosts(values, reader)
     name = values.pop("name", None) or _provisional_name(path, declared)
     ssh = values.pop("ssh", Ssh())
-    ids = _provisional_ids(declared) if has_lists else _zookeeper_ids(declared, reader)
+    zookeeper_ids = _provisional_ids(declared) if has_lists else _zookeeper_ids(declared, reader)
 
     # Find the cluster's state folder on this machine.
     folder = _folder(name, path, ssh, declared)
     _check_format(ClusterState(folder), reader)
-    stored = _known_hosts(folder, reader)
+    known_hosts = _known_hosts(folder, reader)
 
     # Build the hosts.
-    hosts = tuple(_host(key, given, _login(ssh, given, reader), ids.get(key)) for key, given in declared.items())
-    hosts = _with_stored_keys(hosts, stored)
+    hosts = tuple(
+        _host(key, host_values, _login(ssh, host_values, reader), zookeeper_ids.get(key))
+        for key, host_values in declared.items()
+    )
+    hosts = _with_stored_keys(hosts, known_hosts)
     # Hosts behind one gateway get new entries, and the host keys from the cluster record are stored under those.
-    hosts = _with_stored_keys(gateways.told_apart(hosts), stored)
+    hosts = _with_stored_keys(gateways.told_apart(hosts), known_hosts)
     hosts = host_settings.applied(hosts, declared, values.pop(host_settings.KEY, {}), reader)
-    hosts = learned.apply_addresses(
-        hosts, learned.read(ClusterState(folder)).places
-    )  # before certificates are compared
+    # The addresses that earlier runs have learned must be applied before certificates are compared.
+    hosts = learned.apply_addresses(hosts, learned.read(ClusterState(folder)).places)
     hosts = _certified(hosts, values.get("mesos", Mesos()).tls, reader)
 
     # Fill in the values that depend on other keys.
@@ -72,7 +74,7 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Decl
     if omits_edition:
         values["defaults"] = _cached_edition(ClusterState(folder))
 
-    own = [values.pop(role, None) or section.model() for role, section in OWN.items()]
+    component_settings = [values.pop(role, None) or section.model() for role, section in OWN.items()]
     cluster = DeclaredCluster(
         name=name,
         origins=Origins(
@@ -81,7 +83,7 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Decl
             omits_selinux="selinux" not in values,
             omits_edition=omits_edition,
         ),
-        own={type(settings): settings for settings in own},
+        own={type(settings): settings for settings in component_settings},
         hosts=hosts,
         path=path.absolute(),
         state_dir=folder,
@@ -137,7 +139,11 @@ def _provisional_name(path: Path, declared: Mapping[str, dict[str, Any]]) -> str
     # Imported only when needed, because it loads OpenSSL.
     from mesosctl.inventory.unnamed import provisional_name
 
-    masters = (given.get("address", name) for name, given in declared.items() if Role.MASTER in given.get("roles", ()))
+    masters = (
+        host_values.get("address", name)
+        for name, host_values in declared.items()
+        if Role.MASTER in host_values.get("roles", ())
+    )
     return provisional_name(path, masters)
 
 
@@ -152,8 +158,11 @@ def _folder(name: str, path: Path, shared: Ssh, declared: Mapping[str, dict[str,
         return first.folder
     from mesosctl.model.record import likeliest_folder
 
-    ways = ((given.get("address", host), replace(shared, **given.get("ssh", {}))) for host, given in declared.items())
-    return likeliest_folder(name, {route(address, ssh.address, ssh.jump) for address, ssh in ways}, path).folder
+    routes: set[str] = set()
+    for host, host_values in declared.items():
+        ssh = replace(shared, **host_values.get("ssh", {}))
+        routes.add(route(host_values.get("address", host), ssh.address, ssh.jump))
+    return likeliest_folder(name, routes, path).folder
 
 
 def _with_exceptions(proxy: Proxy, no_proxy: NoProxy, reader: SettingsReader) -> Proxy:
@@ -215,30 +224,30 @@ def _secured(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluste
 
 def _with_operators(mesos: Mesos, who: str) -> Mesos:
     """Return the settings with `mesos.authentication.operators` set to `who`, if there is any authentication."""
-    granted = mesos.authentication
-    return replace(mesos, authentication=replace(granted, operators=who)) if granted else mesos
+    authentication = mesos.authentication
+    return replace(mesos, authentication=replace(authentication, operators=who)) if authentication else mesos
 
 
-def _login(shared: Ssh, given: dict[str, Any], reader: SettingsReader) -> Ssh:
+def _login(shared: Ssh, host_values: dict[str, Any], reader: SettingsReader) -> Ssh:
     """Return a host's SSH settings, which are the `shared` ones with the host's own laid over them.
 
     A user other than root uses sudo, unless the inventory says otherwise.
     """
-    own = given.get("ssh", {})
-    ssh = replace(shared, **own)
-    if "sudo" in own or reader.given(("ssh", "sudo")):
+    overrides = host_values.get("ssh", {})
+    ssh = replace(shared, **overrides)
+    if "sudo" in overrides or reader.given(("ssh", "sudo")):
         return ssh
     return replace(ssh, sudo=ssh.user != "root")
 
 
-def _host(name: str, given: dict[str, Any], ssh: Ssh, zookeeper_id: int | None) -> Host:
+def _host(name: str, host_values: dict[str, Any], ssh: Ssh, zookeeper_id: int | None) -> Host:
     return Host(
         name=name,
-        address=given.get("address", name),
-        roles=frozenset(given.get("roles", ())),
+        address=host_values.get("address", name),
+        roles=frozenset(host_values.get("roles", ())),
         ssh=ssh,
-        host_keys=given.get("host_keys") or (),
-        has_pinned_keys=bool(given.get("host_keys")),
+        host_keys=host_values.get("host_keys") or (),
+        has_pinned_keys=bool(host_values.get("host_keys")),
         zookeeper_id=zookeeper_id,
     )
 
@@ -270,26 +279,28 @@ def _certified(hosts: tuple[Host, ...], tls: Tls | None, reader: SettingsReader)
     return tuple(certified)
 
 
-def _pem(name: str, pattern: str, sign: str, host: Host, reader: SettingsReader) -> str | None:
+def _pem(name: str, pattern: str, marker: str, host: Host, reader: SettingsReader) -> str | None:
     """Return the content of a host's PEM file, or None if it cannot be read.
 
     `name` is "certificate" or "key", `pattern` is the path from the inventory, and `marker` is text that the file must
     contain. An unreadable key is reported only if the command needs secrets.
     """
     path = named_file(pattern.replace(HOST, host.name), reader)
-    place = ("mesos", "tls", name)
+    key_path = ("mesos", "tls", name)
     try:
         content = read_text(path)
     except (OSError, ValueError) as error:
         if reader.require_secrets or name == "certificate":
             reason = error.strerror if isinstance(error, OSError) else "it is not PEM"
-            reader.complain(place, f"the {name} of `{host.name}` cannot be read from {path}: {reason}")
+            reader.complain(key_path, f"the {name} of `{host.name}` cannot be read from {path}: {reason}")
         return None
 
-    if sign not in content:
-        reader.complain(place, f"{path} holds no {name}", expected=f"PEM, with {sign}")
+    if marker not in content:
+        reader.complain(key_path, f"{path} holds no {name}", expected=f"PEM, with {marker}")
     elif name == "key" and path.stat().st_mode & 0o077:
-        reader.complain(place, f"{path} can be read by others", severity=Severity.WARNING, expected=f"chmod 600 {path}")
+        reader.complain(
+            key_path, f"{path} can be read by others", severity=Severity.WARNING, expected=f"chmod 600 {path}"
+        )
     return content
 
 
@@ -305,7 +316,7 @@ def _provisional_ids(declared: Mapping[str, dict[str, Any]]) -> dict[str, int]:
 
     A command that connects to the hosts replaces them with the ids that the hosts have recorded.
     """
-    members = [name for name, given in declared.items() if Role.ZOOKEEPER in given.get("roles", ())]
+    members = [name for name, host_values in declared.items() if Role.ZOOKEEPER in host_values.get("roles", ())]
     return {name: number for number, name in enumerate(members, 1)}
 
 
@@ -314,8 +325,8 @@ def _zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReade
 
     Either all these hosts must have a `zookeeper_id`, or none. If none has, they are numbered in order, with a warning.
     """
-    members = [name for name, given in declared.items() if Role.ZOOKEEPER in given.get("roles", ())]
-    given = {name: declared[name]["zookeeper_id"] for name in members if "zookeeper_id" in declared[name]}
+    members = [name for name, host in declared.items() if Role.ZOOKEEPER in host.get("roles", ())]
+    explicit_ids = {name: declared[name]["zookeeper_id"] for name in members if "zookeeper_id" in declared[name]}
     for name, host in declared.items():
         if "zookeeper_id" in host and name not in members:
             reader.complain(
@@ -326,7 +337,7 @@ def _zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReade
             )
 
     if any(reader.given(("hosts", name, "zookeeper_id")) for name in members):
-        used = set(given.values())
+        used = set(explicit_ids.values())
         for name in members:
             if not reader.given(("hosts", name, "zookeeper_id")):
                 free = next(number for number in range(1, 257) if number not in used)
@@ -336,7 +347,7 @@ def _zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReade
                     f"`{name}` has no zookeeper_id, but other hosts have one",
                     suggestion=f"`zookeeper_id: {free}`",
                 )
-        return given
+        return explicit_ids
 
     if members:
         numbers = ", ".join(f"{name}: {number}" for number, name in enumerate(members[:5], 1))

@@ -67,7 +67,7 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
     # These modules are imported only when needed, because every command reads an inventory and should start quickly.
     if cluster.with_role(Role.INGRESS):
-        from mesosctl.inventory import ingress  # only here: every command reads an inventory
+        from mesosctl.inventory import ingress
 
         ingress.check(cluster, reader)
     if cluster.names.enabled and cluster.with_role(Role.AGENT):
@@ -134,13 +134,13 @@ def _addresses(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         first = seen.setdefault(host.entry.lower(), host)
         if first is host:
             continue
-        same = first.ssh.port == host.ssh.port
+        same_port = first.ssh.port == host.ssh.port
         reader.complain(
             ("hosts", host.name, "address"),
             f"`{host.name}` and `{first.name}` have the same address {host.entry}"
-            + ("" if same else "; only their SSH ports differ"),
+            + ("" if same_port else "; only their SSH ports differ"),
             involved=(("hosts", first.name, "address"), ("hosts", host.name, "ssh", "port")),
-            severity=Severity.ERROR if same else Severity.WARNING,
+            severity=Severity.ERROR if same_port else Severity.WARNING,
         )
 
 
@@ -215,21 +215,21 @@ def _missing_roles(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     zookeepers, masters, agents, marathons = (
         cluster.with_role(role) for role in (Role.ZOOKEEPER, Role.MASTER, Role.AGENT, Role.MARATHON)
     )
-    everyone = _roles(cluster.hosts)
+    role_keys = _roles(cluster.hosts)
 
     if not masters:
         for role, hosts in (("agents", agents), ("Marathon", marathons)):
             if hosts:
                 message = f"{role} without a master: no host has the role master"
-                reader.complain(("hosts", hosts[0].name, "roles"), message, involved=everyone)
+                reader.complain(("hosts", hosts[0].name, "roles"), message, involved=role_keys)
 
     if not zookeepers:
         if len(masters) > 1:
             message = f"{len(masters)} masters without ZooKeeper: no host has the role zookeeper"
-            reader.complain(("hosts", masters[1].name, "roles"), message, involved=everyone)
+            reader.complain(("hosts", masters[1].name, "roles"), message, involved=role_keys)
         if marathons:
             message = "Marathon without ZooKeeper: no host has the role zookeeper"
-            reader.complain(("hosts", marathons[0].name, "roles"), message, involved=everyone)
+            reader.complain(("hosts", marathons[0].name, "roles"), message, involved=role_keys)
 
 
 def _ensemble(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -287,10 +287,10 @@ def _masters(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         return
 
     if not count / 2 < quorum <= count:
-        unsafe = "two halves could decide independently" if quorum <= count / 2 else "it can never be reached"
+        reason = "two halves could decide independently" if quorum <= count / 2 else "it can never be reached"
         reader.complain(
             ("mesos", "quorum"),
-            f"a quorum of {quorum} with {count} master{'s' if count > 1 else ''}: {unsafe}",
+            f"a quorum of {quorum} with {count} master{'s' if count > 1 else ''}: {reason}",
             involved=_roles(cluster.hosts),
             expected=f"{count // 2 + 1}, or auto",
         )
@@ -320,8 +320,8 @@ def _zookeeper_credentials(cluster: DeclaredCluster, reader: SettingsReader) -> 
 
 def _work_dirs(cluster: DeclaredCluster) -> dict[KeyPath, str]:
     """Return the work directories of the agents, by the path of the key that sets each."""
-    own = {host.origin("work_dir"): host.work_dir for host in cluster.hosts if host.work_dir}
-    return {("mesos", "agent", "work_dir"): cluster.mesos.agent.work_dir, **own}
+    host_specific = {host.origin("work_dir"): host.work_dir for host in cluster.hosts if host.work_dir}
+    return {("mesos", "agent", "work_dir"): cluster.mesos.agent.work_dir, **host_specific}
 
 
 def _agent_flags(cluster: DeclaredCluster) -> dict[KeyPath, dict[str, str]]:
@@ -335,21 +335,25 @@ def _agent_flags(cluster: DeclaredCluster) -> dict[KeyPath, dict[str, str]]:
 
 def _paths(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report a work directory or a ZooKeeper path that two services would share, and data that a reboot would erase."""
-    master = ("mesos", "master", "work_dir")
+    master_key = ("mesos", "master", "work_dir")
     for host in cluster.with_role(Role.MASTER):
         if host.has(Role.AGENT) and cluster.mesos.master.work_dir == cluster.agent(host).work_dir:
-            agent = host.origin("work_dir")
+            agent_key = host.origin("work_dir")
             message = "master and agent of one host would share their work_dir"
-            reader.complain(agent if reader.given(agent) else master, message, involved=(master, agent))
+            reader.complain(
+                agent_key if reader.given(agent_key) else master_key, message, involved=(master_key, agent_key)
+            )
 
     if cluster.mesos.zk_path == cluster.marathon.zk_path and cluster.with_role(Role.MARATHON):
-        own = ("marathon", "zk_path")
-        mesos = ("mesos", "zk_path")
+        marathon_key = ("marathon", "zk_path")
+        mesos_key = ("mesos", "zk_path")
         message = "Mesos and Marathon would share a path in ZooKeeper"
-        reader.complain(own if reader.given(own) else mesos, message, involved=(own, mesos))
+        reader.complain(
+            marathon_key if reader.given(marathon_key) else mesos_key, message, involved=(marathon_key, mesos_key)
+        )
 
     for path, directory in (
-        (master, cluster.mesos.master.work_dir),
+        (master_key, cluster.mesos.master.work_dir),
         *_work_dirs(cluster).items(),
         (("zookeeper", "data_dir"), cluster.zookeeper.data_dir),
         (("zookeeper", "data_log_dir"), cluster.zookeeper.data_log_dir or ""),
@@ -404,16 +408,16 @@ def _system_directories(cluster: DeclaredCluster, reader: SettingsReader) -> Non
     That is an error only if it cannot work. Otherwise it is a warning, since a service that runs as root can share one.
     """
     # An SSH user other than root needs access to /home.
-    has_logins = any(host.ssh.user != "root" for host in cluster.hosts)
-    vital = (*_SYSTEM, "/home") if has_logins else _SYSTEM
+    has_non_root_user = any(host.ssh.user != "root" for host in cluster.hosts)
+    vital = (*_SYSTEM, "/home") if has_non_root_user else _SYSTEM
     work_dirs = [(path, directory, Role.AGENT) for path, directory in _work_dirs(cluster).items()]
 
     for path, directory, role in (*_service_directories(cluster), *work_dirs):
-        is_root = cluster.zookeeper.user == "root" if role is Role.ZOOKEEPER else role is not Role.MONITORING
+        runs_as_root = cluster.zookeeper.user == "root" if role is Role.ZOOKEEPER else role is not Role.MONITORING
         service = "mesos" if role is Role.AGENT else path[0]
         if directory in (*_SYSTEM, *_SHARED) and cluster.with_role(role):
             parent = "/var/log" if path[-1] == "log_dir" else "/var/lib"
-            is_impossible = directory in ("/proc", "/sys") or (directory in vital and not is_root)
+            is_impossible = directory in ("/proc", "/sys") or (directory in vital and not runs_as_root)
             reader.complain(
                 path,
                 f"{directory} belongs to the operating system",
@@ -436,9 +440,12 @@ def _flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
             if flag in flags:
                 message = f"every {program} would have the same `{flag}`"
                 reader.complain(("mesos", program, "flags", flag), message, involved=_roles(cluster.hosts))
-    own = [host.origin("flags", flag) for host in cluster.hosts for flag in _ONE_HOST_FLAGS if flag in host.flags]
-    for path in (path for path, hosts in Counter(own).items() if hosts > 1):
-        reader.complain(path, f"every agent of this set would have the same `{path[-1]}`")
+
+    # An entry of `host_settings` may apply to several hosts too.
+    key_paths = [host.origin("flags", flag) for host in cluster.hosts for flag in _ONE_HOST_FLAGS if flag in host.flags]
+    for path, host_count in Counter(key_paths).items():
+        if host_count > 1:
+            reader.complain(path, f"every agent of this set would have the same `{path[-1]}`")
 
 
 def _clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -479,8 +486,8 @@ def _isolation(cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str]
     file.
     """
     value = flags.get("isolation", "")
-    modules = cluster.can(Capability.MODULES) and ("modules" in flags or "modules_dir" in flags)
-    if modules or value.startswith("file://"):
+    has_modules = cluster.can(Capability.MODULES) and ("modules" in flags or "modules_dir" in flags)
+    if has_modules or value.startswith("file://"):
         return
     for name in filter(None, (part.strip() for part in value.split(","))):
         if name not in ISOLATORS:
@@ -563,11 +570,14 @@ def _marathon_principal(cluster: DeclaredCluster, reader: SettingsReader) -> Non
     This happens because `mesosctl init` writes that flag, and the user may later choose another principal in
     `mesos.authentication`.
     """
-    flag, granted = "mesos_authentication_principal", cluster.mesos.authentication
+    flag, authentication = "mesos_authentication_principal", cluster.mesos.authentication
     principal = cluster.marathon.flags.get(flag)
     has_own_secret = any(name.startswith("mesos_authentication_secret") for name in cluster.marathon.flags)
-    if granted and granted.marathon and principal not in (None, granted.marathon) and not has_own_secret:
-        message = f"Marathon would log in as `{principal}` with the secret of `{granted.marathon}`"
+    if not authentication or not authentication.marathon or has_own_secret:
+        return
+
+    if principal not in (None, authentication.marathon):
+        message = f"Marathon would log in as `{principal}` with the secret of `{authentication.marathon}`"
         expected = "the principal of mesos.authentication.marathon, or no such flag"
         reader.complain(("marathon", "flags", flag), message, expected=expected, severity=Severity.WARNING)
 
@@ -610,10 +620,10 @@ def _authentication(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     Each principal that is named must have a credential, and no secret may contain a quotation mark or a backslash. If
     frameworks or operators must authenticate, there must be a credential for Marathon or for an operator.
     """
-    granted = cluster.mesos.authentication
-    principals = granted.credentials if granted else {}
+    authentication = cluster.mesos.authentication
+    principals = authentication.credentials if authentication else {}
     for admin in cluster.hardening.admin_credentials or ():
-        if admin not in principals and (granted or not cluster.secure):
+        if admin not in principals and (authentication or not cluster.secure):
             reader.complain(
                 ("hardening", "admin_credentials"),
                 f"there is no credential for `{admin}`",
@@ -621,24 +631,29 @@ def _authentication(cluster: DeclaredCluster, reader: SettingsReader) -> None:
                 suggestion=nearest(admin, principals),
             )
 
-    if not granted:
+    if not authentication:
         return
     place = ("mesos", "authentication")
-    for principal, secret in granted.credentials.items():
+    for principal, secret in authentication.credentials.items():
         if any(character in '"\\' for character in secret.value or ""):
             message = f"the secret of `{principal}` has a quotation mark or a backslash"
             reader.complain((*place, "credentials", principal), message)
 
-    for key, named in (("agents", granted.agents), ("marathon", granted.marathon)):
-        if named and named not in granted.credentials:
-            near = nearest(named, granted.credentials)
+    for key, named_principal in (("agents", authentication.agents), ("marathon", authentication.marathon)):
+        if named_principal and named_principal not in authentication.credentials:
+            near = nearest(named_principal, authentication.credentials)
             expected = "a principal of mesos.authentication.credentials"
-            reader.complain((*place, key), f"there is no credential for `{named}`", expected=expected, suggestion=near)
+            reader.complain(
+                (*place, key), f"there is no credential for `{named_principal}`", expected=expected, suggestion=near
+            )
 
-    if granted.frameworks and not granted.marathon and cluster.with_role(Role.MARATHON):
+    if authentication.frameworks and not authentication.marathon and cluster.with_role(Role.MARATHON):
         message = "frameworks need a credential, but none is set for Marathon"
         reader.complain(place, message, involved=((*place, "marathon"), (*place, "frameworks")), expected="marathon: …")
-    if granted.operators != "none" and not granted.credentials.keys() - {granted.agents, granted.marathon}:
+    if authentication.operators != "none" and not authentication.credentials.keys() - {
+        authentication.agents,
+        authentication.marathon,
+    }:
         message = "operators need a credential, but only those of agents and Marathon are defined"
         involved = ((*place, "operators"), (*place, "credentials"))
         reader.complain((*place, "credentials"), message, involved=involved, expected="a principal for operators")

@@ -42,12 +42,12 @@ def check(
 
 def _problems(disk: Disk, taken: dict[str, str], reserved: Collection[str]) -> Iterator[tuple[str, str]]:
     """Yield (message, what is expected instead) for each problem of a disk. `taken` says what each used path is for."""
-    own_place = "a directory that only this disk uses, such as /mnt/db"
+    expected = "a directory that only this disk uses, such as /mnt/db"
     if disk.path in reserved:
-        yield f"{disk.path} belongs to the operating system", own_place
+        yield f"{disk.path} belongs to the operating system", expected
         return
-    for path, user in taken.items():
+    for path, purpose in taken.items():
         if PurePosixPath(path).is_relative_to(disk.path) or PurePosixPath(disk.path).is_relative_to(path):
-            yield f"the disk {disk.path} overlaps with {user}, {path}", own_place
+            yield f"the disk {disk.path} overlaps with {purpose}, {path}", expected
     if disk.type is DiskType.PATH and disk.size is None:
         yield f"the disk {disk.path} needs a `size`, because it may share its file system", "a size such as 200GB"

@@ -139,14 +139,16 @@ class Document:
         the copy, and `value` is what the copy must contain after that.
         """
         start, end = self._span(path)
-        old = self._key(path)
-        lines = self._text[start : self._offset(old.mark)] + flow(key) + self._text[self._offset(old.end) : end]
+        old_key = self._key(path)
+        copied_text = (
+            self._text[start : self._offset(old_key.mark)] + flow(key) + self._text[self._offset(old_key.end) : end]
+        )
 
         changes = {(*path[:-1], key): value}
         if keep:
             separator = ", " if self._is_in_braces(path) else self._line_end_before(end)
-            return self._edited([_Splice(end, end, separator + rewrite(lines))], changes)
-        return self._edited([_Splice(start, end, rewrite(lines))], {path: _REMOVED, **changes})
+            return self._edited([_Splice(end, end, separator + rewrite(copied_text))], changes)
+        return self._edited([_Splice(start, end, rewrite(copied_text))], {path: _REMOVED, **changes})
 
     def with_items(self, changes: Mapping[KeyPath, ItemChange]) -> Document:
         """Return the document with each item of these lists replaced by what the list's function returns for it.
@@ -163,7 +165,7 @@ class Document:
                 expected[path] = after
                 if id(self.node(path)) not in splices:
                     splices[id(self.node(path))] = self._changed(path, change) if after else self._emptied(path)
-        return self._edited([splice for of_list in splices.values() for splice in of_list], expected)
+        return self._edited([splice for list_splices in splices.values() for splice in list_splices], expected)
 
     def with_last_item(self, key: str, item: str) -> Document:
         """Return the document with an item appended to a top-level list, unless the list already has it.
@@ -209,13 +211,19 @@ class Document:
         line_start = self._text.rfind("\n", 0, start) + 1
         line_end = self._text.find("\n", end) + 1 or len(self._text)
         before, after = self._text[line_start:start], self._text[end:line_end]
-        is_alone = re.fullmatch(r"\s*(- +)?", before) and re.fullmatch(r"\s*,?\s*(#.*\s*)?", after)
+        is_alone_in_line = re.fullmatch(r"\s*(- +)?", before) and re.fullmatch(r"\s*,?\s*(#.*\s*)?", after)
 
-        if is_alone and not written:
+        if is_alone_in_line and not written:
             return _Splice(line_start, line_end, "")
-        if is_alone and (is_text or "-" in before) and not after.lstrip().startswith(","):
-            more = "".join(f"{before}{item}{self._newline}" for item in written[1:])
-            return _Splice(start, line_end, written[0] + after + (more and self._line_end_before(line_end) + more))
+
+        has_item_per_line = is_alone_in_line and (is_text or "-" in before) and not after.lstrip().startswith(",")
+        if has_item_per_line:
+            further_lines = "".join(f"{before}{item}{self._newline}" for item in written[1:])
+            return _Splice(
+                start,
+                line_end,
+                written[0] + after + (further_lines and self._line_end_before(line_end) + further_lines),
+            )
         if written:
             return _Splice(start, end, ", ".join(written))
 

@@ -123,12 +123,12 @@ class Section(Kind):
         """Return the JSON Schema of the section, in which the synonyms of a key appear as deprecated keys."""
         properties: dict[str, Any] = {}
         for key in self.keys.values():
-            described = key.kind.schema()
+            key_schema = key.kind.schema()
             if key.optional:
-                described = {"anyOf": [described, {"type": "null"}]}
-            properties[key.name] = {"description": key.doc, **described, **_describe_default_and_example(key)}
+                key_schema = {"anyOf": [key_schema, {"type": "null"}]}
+            properties[key.name] = {"description": key.doc, **key_schema, **_describe_default_and_example(key)}
             for synonym in key.synonyms:
-                properties[synonym] = {"description": f"Same as {key.name}.", "deprecated": True, **described}
+                properties[synonym] = {"description": f"Same as {key.name}.", "deprecated": True, **key_schema}
 
         required = [key.name for key in self.keys.values() if key.required]
         return {
@@ -153,8 +153,8 @@ class Overrides(Kind):
 
     def schema(self) -> dict[str, Any]:
         schema = self.section.schema()
-        for described in schema["properties"].values():
-            described.pop("default", None)
+        for key_schema in schema["properties"].values():
+            key_schema.pop("default", None)
         return schema
 
 
@@ -221,11 +221,11 @@ def _describe_default_and_example(key: Key) -> dict[str, Any]:
     # Imported here, because commands that read no inventory import this module too, and need not load yaml.
     import yaml
 
-    shown: dict[str, Any] = {}
+    entries: dict[str, Any] = {}
     if key.default is None or isinstance(key.default, (str, int, float)):
-        shown["default"] = key.default
+        entries["default"] = key.default
     elif isinstance(key.default, tuple):
-        shown["default"] = list(key.default)
+        entries["default"] = list(key.default)
     if key.example:
-        shown["examples"] = [yaml.safe_load(key.example)]
-    return shown
+        entries["examples"] = [yaml.safe_load(key.example)]
+    return entries
