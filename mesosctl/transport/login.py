@@ -1,9 +1,17 @@
-"""Logs in: with keys that are loaded once for all hosts, the SSH agent, and passwords. A failure lists what was tried.
+"""Authenticates SSH connections with private keys, the SSH agent and passwords.
 
-Order: the host's own key, the agent's keys, the cluster's key, the user's default keys, the password. Among the middle
-three, a key that another host has accepted goes first, so that an agent full of keys costs one attempt per host, not
-many (servers disconnect after six). No key is offered twice. On a master, the nodes' key is the last one, if it opens a
-shell.
+`ssh.py` gives each connection an `SshLogin`. All of them share one `Keyring`, so that every key is loaded only once.
+If a login fails, the error lists what was tried. The order is:
+
+1. The keys that are configured for this host.
+2. The agent's keys, the cluster's key (which mesosctl keeps on the control machine), and the user's default keys.
+   Among these, a key that another host has accepted goes first. An agent full of keys thus costs only one attempt
+   per host, which matters because servers disconnect after six.
+3. The nodes' key, which is the key that the masters hold for logging in to the other hosts. It is tried only when
+   mesosctl runs on a master, and only if that key is allowed to open a shell.
+4. The password.
+
+No key is offered to a server twice.
 """
 
 from __future__ import annotations
@@ -67,16 +75,16 @@ class EncryptedKey(LockedKey):
 
 
 class LoginRefused(TransportError):
-    """A server has accepted nothing that was tried. The attributes say what else it might accept."""
+    """A server has rejected every credential that was tried. The attributes tell what else it might accept."""
 
     takes_password = False
     is_cut_short = False
-    """The server hung up over the number of keys, before the password had its turn."""
+    """Whether the server disconnected because too many keys were offered, before a password could be tried."""
     encrypted_keys: Sequence[Path] = ()
 
 
 class SharedAgent(AgentSSH):
-    """An SSH agent that many threads use, one request at a time."""
+    """A client of an SSH agent that many threads can share. It sends one request at a time."""
 
     def __init__(self, path: str) -> None:
         """Connect to the agent's socket, and ask for its keys. Raises OSError, SSHException."""
@@ -112,7 +120,7 @@ class Candidate:
 
     @property
     def blob(self) -> bytes:
-        """What the server gets to see: the certificate if there is one, or else the public key."""
+        """The bytes that the server is offered: the certificate if there is one, or else the public key."""
         return self.key.public_blob.key_blob if self.key.public_blob else self.key.asbytes()
 
 
@@ -124,7 +132,10 @@ class Certificate:
     blob: PublicBlob
 
     def fits(self, key: PKey) -> bool:
-        """Whether the certificate is for this key: it contains the public key after its type and a nonce."""
+        """Return whether this certificate was issued for `key`.
+
+        A certificate contains the fields of its public key, right after its type and a nonce.
+        """
         message = Message(self.blob.key_blob)
         message.get_string()
         message.get_string()
@@ -135,7 +146,10 @@ class Certificate:
 
 
 class Keyring:
-    """The private keys of a run. Each file is read once, whatever the number of hosts; shared by all threads."""
+    """Loads the private keys for a run, and decides in which order a server is offered them.
+
+    Each file is read once, whatever the number of hosts. All threads share one keyring.
+    """
 
     def __init__(self, cluster_key: Path, *, may_use_node_key: bool = False) -> None:
         self._cluster_key = cluster_key
@@ -145,10 +159,13 @@ class Keyring:
         self._encrypted: set[Path] = set()
         self._agents: dict[str, SharedAgent | None] = {}
         self._favourite = b""
+        """The public key that a host has most recently accepted."""
         self._prompts = current_prompts()
 
     def load(self, identity: SshIdentity) -> PKey | None:
-        """The key in a file, None without a file, or LockedKey if it cannot be decrypted."""
+        """Return the key in a file, or None if the file does not exist. Raise LockedKey if it cannot be read or
+        decrypted.
+        """
         with self._lock:
             if identity.path not in self._files:
                 typed = self._prompts.accepted(Question(Purpose.PASSPHRASE, identity.path))
@@ -159,17 +176,21 @@ class Keyring:
                     if isinstance(error, EncryptedKey):
                         self._encrypted.add(identity.path)
             key = self._files[identity.path]
+
         if isinstance(key, LockedKey):
             raise key
         return key
 
     def encrypted(self, endpoint: SshEndpoint) -> list[Path]:
-        """The key files for a server that lacked a passphrase, even if another thread has unlocked them since."""
+        """Return those key files for a server that could not be loaded for lack of a passphrase.
+
+        A file stays in this list even if another thread has unlocked it since.
+        """
         paths = [identity.path for identity in endpoint.identities] or _default_keys()
         return [path for path in paths if path in self._encrypted]
 
     def unlock(self, path: Path, passphrase: str) -> bool:
-        """Decrypt a key file. Returns whether the passphrase is right."""
+        """Decrypt a key file, and return whether the passphrase was right."""
         with self._lock:
             if isinstance(self._files[path], LockedKey):
                 try:
@@ -179,13 +200,17 @@ class Keyring:
         return True
 
     def candidates(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
-        """The keys to try, in order, each with its certificates first. Problems with files are added to `problems`."""
+        """Yield the keys to offer to a server, in order. Each key comes with its certificates first, and then alone.
+
+        Problems with key files are appended to `problems`.
+        """
         certificates = list(_certificates(endpoint.certificates, problems))
         own = list(self._own(endpoint, problems))
         for candidate in own:
             yield from _certified(candidate, certificates)
 
-        # The SSH agent may hold the nodes' key too. If that is restricted, sshd would accept it and give no shell.
+        # The SSH agent may hold the nodes' key too, so it is filtered out here. If that key is restricted, sshd would
+        # accept it but give no shell.
         of_nodes = self._node_key()
         named = {candidate.key.asbytes() for candidate in (*own, *of_nodes)}
         shared = [candidate for candidate in self._shared(endpoint, problems) if candidate.key.asbytes() not in named]
@@ -196,7 +221,7 @@ class Keyring:
             yield from of_nodes
 
     def accepted(self, key: PKey) -> None:
-        """Remember that a host accepted this key."""
+        """Remember that a host has accepted this key, so that other hosts are offered it early."""
         self._favourite = key.asbytes()
 
     def close(self) -> None:
@@ -207,14 +232,16 @@ class Keyring:
             self._agents.clear()
 
     def _own(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
+        """Yield the keys that the inventory or the OpenSSH client configuration sets for this server."""
         for identity in endpoint.identities:
             if (public := _public_key(identity.path)) is not None:
-                # IdentityFile may name a public key whose private half is in the agent
+                # IdentityFile may point to a public key whose private half is in the agent.
                 held = [key for key in self._agent_keys(endpoint, problems) if key.asbytes() == public]
                 yield from (Candidate(f"agent key {identity.path}", key) for key in held[:1])
                 if not held:
                     problems.append(f"the SSH agent does not have the key {identity.path}")
                 continue
+
             try:
                 key = self.load(identity)
             except LockedKey as error:
@@ -226,6 +253,7 @@ class Keyring:
                 yield Candidate(f"key {identity.path}", key)
 
     def _shared(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
+        """Yield the keys that any server may be offered: the agent's, the cluster's, and the user's default keys."""
         for key in self._agent_keys(endpoint, problems):
             yield Candidate(f"agent key {getattr(key, 'comment', '') or key.get_name()}", key)
         for path in (self._cluster_key, *_default_keys()):
@@ -238,7 +266,7 @@ class Keyring:
                 yield Candidate(f"key {path}", loaded)
 
     def _node_key(self) -> list[Candidate]:
-        """The nodes' key, if this runs as root on a master."""
+        """Return a list with the nodes' key, or an empty list. Only root on a master has that key."""
         path = Path("~", NODE_KEY).expanduser()
         try:
             key = self.load(SshIdentity(path))
@@ -247,9 +275,15 @@ class Keyring:
         return [Candidate(f"key {path}", key)] if key else []
 
     def _agent_keys(self, endpoint: SshEndpoint, problems: list[str]) -> tuple[PKey, ...]:
+        """Return the keys of the SSH agent for this server, connecting to the agent on first use.
+
+        An agent that does not answer is added to `problems` only if it was configured, and not just found in
+        SSH_AUTH_SOCK.
+        """
         path = os.environ.get("SSH_AUTH_SOCK", "") if endpoint.agent is None else str(endpoint.agent)
         if not path or endpoint.agent == NO_AGENT:
             return ()
+
         with self._lock:
             if path not in self._agents:
                 try:
@@ -258,6 +292,7 @@ class Keyring:
                     self._agents[path] = None
             agent = self._agents[path]
             keys: tuple[PKey, ...] = agent.get_keys() if agent else ()
+
         if (
             agent is None
             and endpoint.agent is not None
@@ -268,7 +303,7 @@ class Keyring:
 
 
 class OneKey(Keyring):
-    """Has only the key of one file for hosts, and every key for bastions."""
+    """A keyring that offers hosts only the key in one file. Bastions are still offered every key."""
 
     def __init__(self, cluster_key: Path, key: Path) -> None:
         super().__init__(cluster_key)
@@ -282,7 +317,10 @@ class OneKey(Keyring):
 
 
 class WithoutClusterKey(Keyring):
-    """Has every key except the cluster's own for hosts, wherever that key is named."""
+    """A keyring that never offers hosts the cluster's key, even if it is in the agent or configured for the host.
+
+    Bastions are still offered every key.
+    """
 
     def candidates(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
         try:
@@ -295,7 +333,7 @@ class WithoutClusterKey(Keyring):
 
 
 def value_of(secret: Secret | None) -> str:
-    """The value of a secret of the inventory, or "" if there is none or this machine lacks it."""
+    """Return the value of a secret in the inventory, or "" if it is not set or has no value on this machine."""
     return (secret.value or "") if secret else ""
 
 
@@ -316,9 +354,10 @@ def _certificates(paths: Iterable[Path], problems: list[str]) -> Iterator[Certif
 
 
 def _certified(candidate: Candidate, certificates: Iterable[Certificate]) -> Iterator[Candidate]:
-    """A key with each matching certificate, then alone."""
+    """Yield a key with each certificate that was issued for it, and then the key alone."""
     beside = candidate.key.public_blob
-    if beside is not None:  # Paramiko has found it beside the key file
+    # Paramiko has loaded a certificate that lies next to the key file.
+    if beside is not None:
         yield Candidate(f"{candidate.label} with its certificate", candidate.key)
     for certificate in certificates:
         if certificate.fits(candidate.key) and certificate.blob != beside:
@@ -327,14 +366,16 @@ def _certified(candidate: Candidate, certificates: Iterable[Certificate]) -> Ite
 
 
 def _copy(key: PKey, blob: PublicBlob | None) -> PKey:
-    """A copy of the key with another certificate, or none, because threads share keys."""
+    """Return a copy of the key with another certificate, or with none. Threads share the original, so it must not
+    change.
+    """
     copied = AgentKey(key.agent, key.blob, key.comment) if isinstance(key, AgentKey) else copy.copy(key)
     copied.public_blob = blob
     return copied
 
 
 def _public_key(path: Path) -> bytes | None:
-    """The public key in a file that should have a private one."""
+    """Return the public key if a configured key file is a `.pub` file, and otherwise None."""
     if path.suffix != ".pub":
         return None
     try:
@@ -345,6 +386,11 @@ def _public_key(path: Path) -> bytes | None:
 
 
 def _read_key(path: Path, passphrase: str) -> PKey | None:
+    """Return the private key in a file, or None if there is no such file.
+
+    Raise EncryptedKey if the passphrase is missing or wrong, and LockedKey if the file cannot be used for another
+    reason.
+    """
     try:
         return PKey.from_path(path, passphrase.encode() if passphrase else None)  # type: ignore[arg-type]
     except FileNotFoundError:
@@ -352,7 +398,8 @@ def _read_key(path: Path, passphrase: str) -> PKey | None:
     except OSError as error:
         raise LockedKey(f"key {path} cannot be read ({error.strerror})") from None
     except (PasswordRequiredException, TypeError):
-        if passphrase:  # it is meant for another key, and this one has none
+        # The passphrase is meant for another key, and this one is not encrypted.
+        if passphrase:
             return _read_key(path, "")
         raise EncryptedKey(f"key {path} is encrypted and no passphrase is given") from None
     except (SSHException, ValueError, UnsupportedAlgorithm):
@@ -363,15 +410,18 @@ def _read_key(path: Path, passphrase: str) -> PKey | None:
 
 @dataclass
 class LoginHistory:
-    """What one server has answered so far. A login may take several connections, and each allows few attempts."""
+    """What has been tried on one server, and what it has answered.
+
+    It is kept across connections, because a server allows few attempts on each, and so a login may need several.
+    """
 
     tried: list[str] = field(default_factory=list)
     refused_keys: set[bytes] = field(default_factory=set)
     methods: tuple[str, ...] = ()
-    """Those that the server allows; empty if it has not said so."""
+    """The authentication methods that the server allows. Empty until it has listed them."""
     needs_key_and_password: bool = False
     farewell: str = ""
-    """Why the server hung up, if it did."""
+    """The reason that the server gave for disconnecting, if it did."""
 
     @property
     def takes_password(self) -> bool:
@@ -384,7 +434,7 @@ class LoginHistory:
 
 @dataclass
 class SshLogin:
-    """Logs in on one connection, as Paramiko's AuthStrategy."""
+    """Authenticates one connection. Paramiko uses it as its `AuthStrategy`."""
 
     endpoint: SshEndpoint
     keyring: Keyring
@@ -393,9 +443,13 @@ class SshLogin:
     problems: list[str] = field(default_factory=list)
 
     def authenticate(self, transport: SshProtocol) -> Any:
-        """Log in, or raise TransportError with the cause authentication or passphrase."""
+        """Log in, or raise a TransportError that explains why the server refused.
+
+        The error's cause is usually `authentication` or `passphrase`.
+        """
         if self.history.farewell:
             self._ask_for_methods(transport)
+
         steps = [self._with_password] if self._is_turn_of_password() else [self._with_keys, self._with_password]
         try:
             if transport.is_authenticated() or any(step(transport) for step in steps):
@@ -410,16 +464,24 @@ class SshLogin:
         return self.typed_password or value_of(self.endpoint.password)
 
     def _is_turn_of_password(self) -> bool:
-        """Whether keys had an earlier connection, and a password is enough. More keys could use up its attempts."""
+        """Return whether to go straight to the password, because an earlier connection has already tried the keys.
+
+        More keys could use up the attempts that the server allows. They are still needed if the server demands both a
+        key and a password.
+        """
         history = self.history
         is_new = bool(self.typed_password) or (bool(self._password) and "password" not in history.tried)
         return is_new and history.takes_password and not history.needs_key_and_password
 
     def _with_keys(self, transport: SshProtocol) -> bool:
-        """Whether a key was enough to log in. The server may accept one and still want a password."""
+        """Offer the keys one by one, and return whether one of them completed the login.
+
+        The result is also False if the server accepts a key but demands a password in addition.
+        """
         for candidate in self.keyring.candidates(self.endpoint, self.problems):
             if candidate.blob in self.history.refused_keys:
                 continue
+
             self.history.note(candidate.label)
             try:
                 further_methods = transport.auth_publickey(self.endpoint.user, candidate.key)
@@ -432,6 +494,7 @@ class SshLogin:
                 if "agree on a pubkey algorithm" in str(error):
                     self.problems.append(f"{candidate.label} needs SHA-1 signatures, which are no longer accepted")
                 continue
+
             if further_methods:
                 self.history.needs_key_and_password = True
                 return False
@@ -440,6 +503,7 @@ class SshLogin:
         return False
 
     def _with_password(self, transport: SshProtocol) -> bool:
+        """Send the password, if there is one, and return whether that completed the login."""
         if not self._password:
             if self.endpoint.password:
                 self.problems.append(f"ssh.password ({self.endpoint.password.reference}) has no value")
@@ -449,13 +513,18 @@ class SshLogin:
         return not further_methods
 
     def _ask_for_methods(self, transport: SshProtocol) -> None:
-        """Ask only if no refusal has named them: the question counts as a failed attempt unless it is the first."""
+        """Record which authentication methods the server allows.
+
+        The server is asked only if no refusal has listed them yet, because the question counts as a failed attempt
+        unless it is the first request.
+        """
         if transport.is_active() and not (transport.login_methods or self.history.methods):
             with suppress(SSHException):
                 transport.auth_none(self.endpoint.user)
         self.history.methods = transport.login_methods or self.history.methods
 
     def _refusal(self, transport: SshProtocol) -> TransportError:
+        """Return the error for a failed login, with what was tried and advice on what to change."""
         history = self.history
         hung_up = not transport.is_active()
         if hung_up and not transport.farewell:
@@ -484,9 +553,11 @@ class SshLogin:
 
     def _what_happened(self) -> str:
         history = self.history
-        # Without a needless address the message is the same for all hosts, and is shown once.
+        # The address is left out where it adds nothing. The message is then the same for all hosts, and is shown only
+        # once.
         is_evident = (self.endpoint.address, self.endpoint.port) == (self.endpoint.host, 22)
         server = "sshd" if is_evident else f"{self.endpoint.address} port {self.endpoint.port}"
+
         parts = [f"{server} refused the login of {self.endpoint.user}"]
         parts.append(f"tried: {', '.join(history.tried)}" if history.tried else "there is no usable key or password")
         parts += self.problems

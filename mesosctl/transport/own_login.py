@@ -1,4 +1,8 @@
-"""Advice for an operator whose control machine is one of the hosts, and does not accept a login from itself."""
+"""Gives advice for a failed SSH login to the very machine on which mesosctl runs.
+
+mesosctl reaches every host over SSH, even its own machine, which surprises operators whose own key is not authorized
+there. `login.py` detects that case with `is_this_machine`, and adds the commands that fix it to its error message.
+"""
 
 from __future__ import annotations
 
@@ -17,23 +21,26 @@ HOST_KEYS = Path("/etc/ssh")
 
 
 def is_this_machine(endpoint: SshEndpoint, host_key: PKey | None) -> bool:
-    """Whether the login is to the account that runs mesosctl.
+    """Return whether an SSH login leads to the machine and the account that run mesosctl.
 
-    Neither sign is enough alone: a port of this machine may be forwarded to another, and clones share their host keys.
+    Both the address and the host key must be this machine's. The address alone proves nothing, because a local port may
+    be forwarded to another machine. Nor does the key alone, because cloned machines share their host keys.
     """
     if host_key is None or endpoint.jump or endpoint.proxy_command:
         return False
+
     try:
         is_own_account = pwd.getpwnam(endpoint.user).pw_uid == os.getuid()
         own_keys = [path.read_text(errors="replace") for path in HOST_KEYS.glob("ssh_host_*_key.pub")]
     except (KeyError, OSError):
         return False
+
     has_own_key = any(host_key.get_base64() in text for text in own_keys)
     return is_own_account and has_own_key and _is_own_address(endpoint.address)
 
 
 def own_login_advice(endpoint: SshEndpoint) -> str:
-    """The commands that authorize a key which mesosctl will offer, each on a line of its own."""
+    """Return advice with the commands, one on each line, that authorize a key which mesosctl will offer."""
     offered = [identity.path for identity in endpoint.identities]
     offered += [Path("~/.ssh", name).expanduser() for name in DEFAULT_KEYS]
     existing = next((path for path in offered if path.suffix != ".pub" and os.path.exists(path)), None)
@@ -47,7 +54,7 @@ def own_login_advice(endpoint: SshEndpoint) -> str:
 
 
 def _is_own_address(name: str) -> bool:
-    """A socket can only be bound to an address that this machine has."""
+    """Return whether a name or address is this machine's, by binding a socket to it."""
     with suppress(OSError):
         family, kind, _, _, address = socket.getaddrinfo(name, 0, type=socket.SOCK_STREAM)[0]
         with socket.socket(family, kind) as probe:

@@ -1,4 +1,8 @@
-"""The standard streams of a running script, for a dialogue with it."""
+"""Gives access to the standard input and output of a script that runs on a host over SSH.
+
+`SshConnection.pipe` returns a `Pipe` to callers that exchange data with a script while it runs. Downloads use it too,
+to stream the output.
+"""
 
 from __future__ import annotations
 
@@ -10,16 +14,23 @@ from contextlib import AbstractContextManager
 from mesosctl.transport.session import CommandSession
 
 BATCH, BATCH_SECONDS = 2**19, 0.002
-"""A download waits briefly for this many bytes, because waking its thread for each packet costs more than the data."""
+"""If a download has fewer than BATCH bytes waiting, it sleeps for BATCH_SECONDS to collect more.
+
+Waking its thread for each packet would cost more than handling the data.
+"""
 
 
 class Pipe:
-    """One thread may read while another writes. Methods raise TransportError, which `watched` makes of failures."""
+    """The standard streams of a running remote script. One thread may read while another writes."""
 
     def __init__(
         self, session: CommandSession, arrived: deque[bytes], watched: Callable[[], AbstractContextManager[None]]
     ) -> None:
-        """The session appends its output to `arrived`."""
+        """Wrap a session that appends its standard output to `arrived`.
+
+        Every operation runs inside the context manager that `watched` returns. It turns the session's failures into
+        TransportError.
+        """
         self._session = session
         self._arrived = arrived
         self._watched = watched
@@ -30,7 +41,7 @@ class Pipe:
         return self._session.errors
 
     def read(self) -> bytes:
-        """Wait for output. It is empty once the script has ended."""
+        """Wait for the next piece of output and return it. Return b"" once the script has ended."""
         with self._watched():
             self._session.excuse_silence()
             while not self._arrived and self._session.wait():
@@ -57,12 +68,12 @@ class Pipe:
                 yield arrived.popleft()
 
     def finish(self) -> int:
-        """Wait for the script's end. Returns its exit status, or -1 if it was killed."""
+        """Wait for the script to end, and return its exit status, or -1 if it was killed."""
         with self._watched():
             return self._session.finish()
 
     def write(self, data: bytes) -> None:
-        """Data are dropped once the script has ended."""
+        """Send data to the script's standard input. The data is dropped if the script has ended."""
         with self._watched():
             self._session.send(data, has_reader=True)
 

@@ -1,6 +1,7 @@
-"""Repeats a refused login with what the operator types: the passphrases of keys first, then a password.
+"""Retries a refused SSH login with what the operator types: first the passphrases of keys, then a password.
 
-Each attempt has its own connection, because sshd does not wait long for a login (LoginGraceTime).
+`ssh.py` opens its connections through `log_in`. Each attempt gets a new connection, because sshd does not wait long for
+a login (LoginGraceTime). The answers are shared among hosts through `prompts.py`.
 """
 
 from __future__ import annotations
@@ -29,10 +30,14 @@ def log_in(
     prompts: Prompts,
     is_interrupted: IsInterrupted,
 ) -> Opened:
-    """Open a connection. `connect` makes one attempt, with a typed password or "". Raises TransportError."""
+    """Return a logged-in connection, asking the operator for passphrases or a password if necessary.
+
+    `connect` makes one attempt, with a typed password or "". Raise TransportError if no attempt succeeds.
+    """
     login = f"{endpoint.user}@{endpoint.name.rpartition('@')[2]}"
     question = Question(Purpose.BASTION, login) if endpoint.bastion else Question(Purpose.LOGIN, endpoint.user)
     has_password = bool(endpoint.password and endpoint.password.value)
+    # A server that has accepted a login before may be rebooting. A question would then only stall the run.
     may_ask = login not in prompts.logged_in
     opened: list[Opened] = []
     refusals: list[LoginRefused] = []
@@ -56,11 +61,13 @@ def log_in(
         )
         return reply is Reply.ACCEPTED
 
+    # First try without asking: with the keys, and with a password that another host has accepted.
     known = "" if has_password else prompts.accepted(question, login)
     if works(known):
         return opened[0]
     if known and may_ask:
         prompts.reject(question, login)
+
     if question.purpose not in prompts.typed_ahead or not refusals[0].takes_password:
         for key in refusals[0].encrypted_keys:
             if unlocks(key) and works(""):
@@ -78,5 +85,6 @@ def log_in(
             what = f"the typed password of {endpoint.user} was rejected"
         case Reply.WITHHELD:
             what = f"the typed password of {endpoint.user} was not tried here, because another host rejected it"
+
     root = ". sshd refuses root's password unless PermitRootLogin is yes" if endpoint.user == "root" else ""
     raise LoginRefused("authentication", what, host=endpoint.host, fix=TYPED_PASSWORD + root)

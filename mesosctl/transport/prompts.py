@@ -1,8 +1,9 @@
 """Asks the operator for passwords and passphrases when a login needs them, once for all hosts and connections.
 
-A question is open until a host accepts an answer, or the attempts are used up. While it is open, one host at a time
-tries an answer and the others wait: with accounts in a directory, a typo that many hosts try would lock the account.
-For the same reason a host that has rejected the accepted answer does not get it again.
+A question stays open until a host accepts an answer, or until the attempts are used up. While it is open, only one host
+at a time tries an answer, and the others wait. The reason is that accounts may live in a directory such as LDAP, where
+a typo that many hosts try would lock the account. For the same reason, a host that has rejected the accepted answer is
+not sent it again.
 """
 
 from __future__ import annotations
@@ -15,14 +16,16 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 ATTEMPTS = 3
-"""Answers that are tried for one question, on all hosts together."""
+"""The most answers that are tried for one question, on all hosts together."""
 
 IsInterrupted = Callable[[], bool]
 Terminal = Callable[[str, IsInterrupted], str]
-"""Shows a prompt and reads a secret, in any thread. Returns "" if there is no answer."""
+"""A function that shows a prompt and reads a secret. It works in any thread, and returns "" if there is no answer."""
 
 
 class Purpose(Enum):
+    """What a typed secret is needed for."""
+
     LOGIN = auto()
     BASTION = auto()
     SUDO = auto()
@@ -36,11 +39,14 @@ class Question(NamedTuple):
 
 
 class Reply(Enum):
+    """The result of looking for an answer that works on one host."""
+
     ACCEPTED = auto()
     REJECTED = auto()
     WITHHELD = auto()
-    """Not tried on this host, because others have used up the attempts."""
+    """No answer was tried on this host, because other hosts have used up the attempts."""
     MISSING = auto()
+    """There was no answer to try, because the operator gave none or could not be asked."""
 
 
 class _Answers:
@@ -49,9 +55,11 @@ class _Answers:
     def __init__(self, untried: str) -> None:
         self.turn = threading.Lock()
         self.untried = untried
+        """An answer that is tried before the operator is asked."""
         self.accepted = ""
         self.attempts = 0
         self.is_declined = False
+        """Whether the operator has left the prompt empty. The question is then not asked again."""
         self.rejected_by: set[str] = set()
 
 
@@ -61,19 +69,22 @@ class Prompts:
     def __init__(self, terminal: Terminal | None = None) -> None:
         self.terminal = terminal
         self.typed_ahead: dict[Purpose, str] = {}
-        """The answers to -k and -K."""
+        """The passwords that the operator typed at the start of the command, because of the options -k and -K."""
         self.logged_in: set[str] = set()
-        """Servers that have accepted a login. If one refuses later, as while it boots, no question stalls the run."""
+        """The servers that have accepted a login.
+
+        If one of them refuses later, for example while it boots, nothing is asked, so that the run does not stall.
+        """
         self._answers: dict[Question, _Answers] = {}
 
     def without_questions(self) -> Prompts:
-        """Shares these answers, but asks for no others."""
+        """Return a copy that shares these answers, but never asks for more."""
         quiet = copy.copy(self)
         quiet.terminal = None
         return quiet
 
     def accepted(self, question: Question, host: str = "") -> str:
-        """The answer that has worked, or "" if there is none or this host has rejected it."""
+        """Return the answer that has worked, or "" if there is none or this host has rejected it."""
         answers = self._answers.get(question)
         return answers.accepted if answers and host not in answers.rejected_by else ""
 
@@ -91,7 +102,11 @@ class Prompts:
         is_interrupted: IsInterrupted,
         guess: str = "",
     ) -> Reply:
-        """Find an answer that `works` on a host. A `guess` is tried first. Without a `prompt`, nothing is asked."""
+        """Find an answer that works on a host, asking the operator if no host has accepted one yet.
+
+        `works` tries one answer on the host. A `guess` is tried before anything is asked. Without a `prompt`, nothing
+        is asked.
+        """
 
         def ask(preface: str) -> str:
             if not (self.terminal and prompt) or answers.is_declined:
@@ -106,6 +121,8 @@ class Prompts:
                 return Reply.REJECTED
             if not answers.accepted:
                 return _try_alone(answers, host, works, ask)
+
+        # An answer that another host has accepted is no typo, so hosts may try it in parallel.
         if works(answers.accepted):
             return Reply.ACCEPTED
         self.reject(question, host)
@@ -113,21 +130,28 @@ class Prompts:
 
 
 def _try_alone(answers: _Answers, host: str, works: Callable[[str], bool], ask: Callable[[str], str]) -> Reply:
+    """Try answers to an open question on one host, until one works or there are no more.
+
+    The caller holds `answers.turn`, so no other host tries at the same time.
+    """
     rejected = ""
     while answers.attempts < ATTEMPTS:
         answer = answers.untried or ask("That was not accepted.\n" if rejected else "")
         if not answer:
             break
         if answer == rejected:
-            # Typed twice, so it is not a typo. This host may be the odd one, and must not shut out the others.
+            # The same answer was typed twice, so it is no typo. This host may have a different password, and must not
+            # use up the attempts of the others.
             answers.untried = answer
             break
+
         answers.untried = ""
         answers.attempts += 1
         if works(answer):
             answers.accepted = answer
             return Reply.ACCEPTED
         rejected = answer
+
     if rejected:
         answers.rejected_by.add(host)
         return Reply.REJECTED
@@ -139,7 +163,10 @@ _of_command: list[Prompts] = []
 
 @contextmanager
 def asking_at(terminal: Terminal | None) -> Iterator[Prompts]:
-    """Let all transports that the body creates share their answers. This is global, as the terminal is."""
+    """Make all transports that are created in the `with` block ask at `terminal`, and share their answers.
+
+    This state is global, because there is only one terminal.
+    """
     _of_command.append(Prompts(terminal))
     try:
         yield _of_command[-1]
@@ -148,5 +175,5 @@ def asking_at(terminal: Terminal | None) -> Iterator[Prompts]:
 
 
 def current_prompts() -> Prompts:
-    """Those of the running command. Outside a command, nothing is asked."""
+    """Return the prompts of the running command. Outside a command, return ones that ask nothing."""
     return _of_command[-1] if _of_command else Prompts()

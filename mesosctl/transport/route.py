@@ -1,7 +1,9 @@
-"""How the control machine reaches the services of a cluster: directly, or through SSH. Every client dials here.
+"""Decides whether the control machine connects to a cluster's services directly or through an SSH tunnel.
 
-The way of SSH is the evidence. If it does not lead straight to the address at which a host's peers reach it, then that
-address probably means nothing on this machine, or means another machine.
+Every client of a service, such as Marathon or the master, opens its connections with `Routes.dial`. The decision is
+based on how SSH reaches the host. If SSH connects straight to the address that the other hosts use for it, a direct
+connection should work too. Otherwise that address probably means nothing on this machine, or belongs to another
+machine.
 """
 
 from __future__ import annotations
@@ -30,14 +32,19 @@ _ANSWERABLE = ("authentication", "passphrase")
 
 
 class Way(Enum):
+    """How a host's services are reached."""
+
     DIRECT = auto()
     TUNNEL_FIRST = auto()
-    """Through SSH. Those who have no SSH login, or may not forward, can still have a direct route."""
+    """Try an SSH tunnel, and then a direct connection, for users who have no SSH login or may not forward ports."""
     TUNNEL = auto()
 
 
 class Routes:
-    """The ways to the hosts of a cluster. With `via_ssh`, all of them are tunnels. Shared by all threads."""
+    """Opens connections to the hosts of a cluster, and remembers how each one is reached.
+
+    With `via_ssh`, all connections are tunnels. All threads share one instance.
+    """
 
     def __init__(self, cluster: DeclaredCluster, *, via_ssh: bool = False) -> None:
         self._cluster = cluster
@@ -50,12 +57,15 @@ class Routes:
         self._lock = threading.Lock()
 
     def way(self, host: Host) -> Way:
+        """Return how a host's services are reached."""
         if host.name not in self._ways:
             self._ways[host.name] = self._decide(host)
         return self._ways[host.name]
 
     def dial(self, address: str, port: int) -> socket.socket:
-        """A connection to a port of a host, given by name or address. Raises OSError, TransportError."""
+        """Connect to a port of a host, which is given by name or address. Raise OSError or TransportError on
+        failure.
+        """
         way = Way.TUNNEL if self.is_only_inside(address) else self.way(self._host_for(address))
         if way is Way.TUNNEL_FIRST:
             way = self._instead_of_trying or way
@@ -69,7 +79,7 @@ class Routes:
                 return self._dial_either_way(address, port)
 
     def is_only_inside(self, address: str) -> bool:
-        """Whether this is the loopback address of another machine, which must never be dialled from this one."""
+        """Return whether this is the loopback address of another machine, which only a tunnel can reach."""
         return is_loopback(address) and not self._is_this_machine(self._host_for(address))
 
     def close(self) -> None:
@@ -85,7 +95,10 @@ class Routes:
         return Way.DIRECT if server and _is_same_place(server[0], host.address) else Way.TUNNEL_FIRST
 
     def _dial_either_way(self, address: str, port: int) -> socket.socket:
-        """Nobody is asked for an SSH password before it is clear that there is no other way."""
+        """Connect through a tunnel if that works without a prompt, and otherwise directly.
+
+        The operator is asked for an SSH password only after both have failed.
+        """
         try:
             return self._forwarder(may_ask=False).dial(address, port)
         except NoTunnel as error:
@@ -103,7 +116,11 @@ class Routes:
         return connection
 
     def _forwarder(self, *, may_ask: bool) -> Forwarder:
-        from mesosctl.transport.tunnel import Forwarder  # importing Paramiko takes longer than many commands
+        """Return the shared opener of tunnels, creating it on first use. `may_ask` allows it to prompt for
+        passwords.
+        """
+        # Imported here, because importing Paramiko takes longer than many commands do.
+        from mesosctl.transport.tunnel import Forwarder
 
         with self._lock:
             if may_ask not in self._forwarders:
@@ -111,21 +128,30 @@ class Routes:
             return self._forwarders[may_ask]
 
     def _host_for(self, address: str) -> Host:
-        """An address that only the cluster has told us is reached as its first server is."""
+        """Return the inventory's host with this name or address.
+
+        For an unknown address, such as one that the cluster has reported, return the first server, so that the address
+        is reached in the same way as that server.
+        """
         servers = self._cluster.with_role(Role.MARATHON) or self._cluster.with_role(Role.MASTER) or self._cluster.hosts
         return member(self._cluster, address) or servers[0]
 
     def _ssh_server(self, host: Host) -> tuple[str, int] | None:
-        """The address and port to which SSH connects. None if there is a bastion or a ProxyCommand in between."""
+        """Return the address and port to which SSH connects, or None if a bastion or a ProxyCommand is in between."""
         try:
             endpoint = self._endpoints.of(host)
-        except MesosctlError:  # a faulty ~/.ssh/config must not stop those who need no SSH
+        # A faulty ~/.ssh/config must not stop users who need no SSH.
+        except MesosctlError:
             address, ssh = destination(host)
             return None if ssh.jump else (address, ssh.port)
         return None if endpoint.jump or endpoint.proxy_command else (endpoint.address, endpoint.port)
 
     def _is_this_machine(self, host: Host) -> bool:
-        """Another port of loopback is usually forwarded to another machine, unless this one's sshd has its keys."""
+        """Return whether a host is the machine on which mesosctl runs.
+
+        SSH must reach it at a loopback address. A port other than 22 is usually forwarded to another machine, so in
+        that case the host must also have one of this machine's host keys.
+        """
         server = self._ssh_server(host)
         if not server or not any(map(is_loopback, _addresses_of(server[0]))):
             return False
@@ -133,6 +159,7 @@ class Routes:
 
 
 def _is_same_place(one: str, other: str) -> bool:
+    """Return whether two names or addresses are equal, or resolve to a common address."""
     return one.lower() == other.lower() or not _addresses_of(one).isdisjoint(_addresses_of(other))
 
 

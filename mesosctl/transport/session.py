@@ -1,11 +1,12 @@
-"""One command on one SSH channel: the calling thread transfers input and both outputs without a deadlock.
+"""Runs one remote command on one SSH channel (`CommandSession`), and tunes Paramiko for that (`SshProtocol`).
 
-The remote command may write before it has read all its input, and it may write to both streams, so the code never waits
-for only one of them. It is event-driven, and a silent peer is asked for a sign of life.
+The calling thread transfers the command's input and both of its outputs. The command may write before it has read all
+its input, and may write to both streams, so the code never waits for just one of them, which could deadlock. It waits
+for events instead of polling, and pings a server that stays silent.
 
-`SshProtocol` configures Paramiko for many such short sessions at once. The transport relies on private parts of
-Paramiko, so pyproject.toml bounds its version: `_send_user_message` and `_log` here; `_kex_info`, `_preferred_kex` and
-`_parse_kex_init` in `algorithms`; the agent's `_send_message` in `login`.
+`SshProtocol` configures Paramiko for many short sessions at once. This package relies on private parts of Paramiko, so
+pyproject.toml bounds its version. They are `_send_user_message` and `_log` here; `_kex_info`, `_preferred_kex` and
+`_parse_kex_init` in `algorithms`; and the agent's `_send_message` in `login`.
 """
 
 from __future__ import annotations
@@ -32,10 +33,14 @@ RSA_SIGNATURES = ("rsa-sha2-512", "rsa-sha2-256")
 
 
 class QuietPacketizer(Packetizer):
-    """Leaves the time limit of the handshake to `BufferedSocket`, which needs no timer thread."""
+    """A Paramiko packetizer without a timer thread for the handshake, because `BufferedSocket` enforces that time
+    limit.
+    """
 
     login_methods: tuple[str, ...] = ()
-    """Those that the server named when it last refused a login (RFC 4252, 5.1). Paramiko does not pass them on."""
+    """The methods that the server listed when it last refused a login (RFC 4252, 5.1). Paramiko does not expose
+    them.
+    """
 
     def read_message(self) -> tuple[int, Message]:
         kind, message = super().read_message()
@@ -52,10 +57,10 @@ class QuietPacketizer(Packetizer):
 
 
 class Outlet:
-    """Stands for the transport in a channel, and drops everything that the channel sends after it has closed.
+    """A proxy for a channel's transport that drops everything the channel sends after it has been closed.
 
-    Otherwise Paramiko may send data of another thread after the closing. sshd then ends the whole connection ("data
-    packet referred to nonexistent channel"), which at a bastion is that of all hosts behind it.
+    Without it, Paramiko may send another thread's data after the close message. sshd then ends the whole connection
+    ("data packet referred to nonexistent channel"). At a bastion, that would disconnect all hosts behind it.
     """
 
     def __init__(self, protocol: SshProtocol) -> None:
@@ -77,7 +82,11 @@ class SshProtocol(NegotiatingTransport):
     """A Paramiko transport over a `BufferedSocket`."""
 
     def __init__(self, stream: Stream, patience: float, key_types: list[str]) -> None:
-        """`key_types`: types of the host keys that are stored for this server, to be negotiated first."""
+        """Prepare the protocol on a connected stream.
+
+        `patience` is the number of seconds for which the server may stay silent during the login. `key_types` are the
+        types of the host keys that are stored for this server, which are negotiated first.
+        """
         self.wire = BufferedSocket(stream, patience)
         super().__init__(self.wire, packetizer_class=QuietPacketizer)  # type: ignore[arg-type]
         self.banner_timeout = patience * 2
@@ -85,7 +94,7 @@ class SshProtocol(NegotiatingTransport):
         self.channel_timeout = STALL
         self._prefer(key_types)
         self.farewell = ""
-        """Why the server hung up, if it has said so."""
+        """The reason that the server gave for disconnecting, if it gave one."""
 
     @property
     def banner(self) -> str:
@@ -101,15 +110,19 @@ class SshProtocol(NegotiatingTransport):
         return tuple(filter(None, self.packetizer.login_methods))
 
     def _prefer(self, key_types: list[str]) -> None:
+        """Put the stored types of host keys, and the fastest ciphers, first in the negotiation."""
         options = self.get_security_options()
         stored = [name for key in key_types for name in (RSA_SIGNATURES if key == RSA else (key,))]
         known = [name for name in stored if name in options.key_types]
         options.key_types = [*known, *(name for name in options.key_types if name not in known)]
+
         # Ciphers that authenticate what they encrypt come first: Paramiko compares other MACs byte by byte in Python.
         options.ciphers = sorted(options.ciphers, key=lambda name: "gcm" not in name)
 
     def _log(self, level: int, msg: Any, *args: Any) -> None:
-        """Ignore Paramiko's log, except for a server's last message: everything else arrives as an exception."""
+        """Record the reason for a disconnect, and ignore the rest of Paramiko's log, which also arrives as
+        exceptions.
+        """
         if str(msg).startswith("Disconnect ("):
             self.farewell = str(msg).partition("): ")[2]
 
@@ -119,7 +132,7 @@ class SshProtocol(NegotiatingTransport):
         return channel  # type: ignore[no-any-return]
 
     def execute(self, channel: Channel, command: str) -> None:
-        """Start a command without waiting for the answer: a refusal closes the channel."""
+        """Start a command without waiting for the server's reply. If the server refuses, the channel is closed."""
         request = Message()
         request.add_byte(cMSG_CHANNEL_REQUEST)
         request.add_int(channel.remote_chanid)
@@ -129,7 +142,7 @@ class SshProtocol(NegotiatingTransport):
         self._send_user_message(request)  # type: ignore[attr-defined]
 
     def ping(self) -> None:
-        """Request any answer without waiting for it. If the peer is alive, data will arrive."""
+        """Send a keepalive request without waiting for the reply. If the server is alive, some data will arrive."""
         request = Message()
         request.add_byte(cMSG_GLOBAL_REQUEST)
         request.add_string("keepalive@openssh.com")
@@ -139,16 +152,16 @@ class SshProtocol(NegotiatingTransport):
 
 CHUNK = 32768
 BULK_WINDOW = 2**22
-"""Bytes that the host may send ahead in a download. No session buffers more."""
+"""The bytes that the host may send ahead in a download. No session buffers more than this."""
 BULK_PACKET = 2**17
 PING = 15.0
-"""Seconds of silence after which the peer is asked for a sign of life."""
+"""The seconds of silence after which the server is pinged."""
 SLICE = 0.5
-"""Seconds between looks at the clock while nothing arrives."""
+"""The seconds between checks of the time limits while nothing arrives."""
 AFTER_EXIT = 1.0
-"""Seconds in which output may still come from a program that has ended; a daemon it started may hold it open."""
+"""The seconds to wait for more output after a program has exited. A daemon that it started may keep the stream open."""
 SEND_SLICE = 0.25
-"""Seconds for which sending may block before the outputs are looked at again."""
+"""The seconds for which sending may block before the outputs are read again."""
 ERRORS_KEPT = 4096
 
 
@@ -166,7 +179,7 @@ class SessionRefused(Exception):
 
 @contextmanager
 def _named() -> Iterator[None]:
-    """Turns Paramiko's errors about an ended connection into ConnectionLost."""
+    """Turn Paramiko's errors about an ended connection into ConnectionLost."""
     try:
         yield
     except (SSHException, EOFError, OSError) as error:
@@ -174,7 +187,10 @@ def _named() -> Iterator[None]:
 
 
 class CommandSession:
-    """A running remote command. Every method may raise DeadlineExceeded or ConnectionLost, the first SessionRefused."""
+    """A running remote command.
+
+    Every method may raise DeadlineExceeded or ConnectionLost. The constructor may also raise SessionRefused.
+    """
 
     def __init__(
         self,
@@ -185,9 +201,10 @@ class CommandSession:
         *,
         is_bulk: bool = False,
     ) -> None:
-        """`on_output` gets the pieces of standard output; `deadline` is a reading of time.monotonic().
+        """Open a channel, and start `command` in it.
 
-        The output of a session that `is_bulk` is large, and counts only if it arrives in full.
+        `on_output` is called with each piece of standard output. `deadline` is a value of `time.monotonic()`. Set
+        `is_bulk` if the output is large, and is of use only if it arrives in full.
         """
         self._is_bulk = is_bulk
         self.on_output = on_output
@@ -196,6 +213,7 @@ class CommandSession:
         self._errors = b""
         self._changed = threading.Event()
         self._resumed = 0.0
+
         try:
             with _named():
                 self._channel: Channel = self._open(self._patience(STALL))
@@ -203,6 +221,7 @@ class CommandSession:
             if time.monotonic() >= deadline:
                 raise DeadlineExceeded from None
             raise
+
         self._channel.in_buffer.set_event(self._changed)
         self._channel.in_stderr_buffer.set_event(self._changed)
         self._channel.settimeout(SEND_SLICE)
@@ -226,31 +245,38 @@ class CommandSession:
         self._errors = b""
 
     def resume(self, deadline: float) -> None:
-        """Begin new work in a session that was idle: the peer had no reason to speak meanwhile."""
+        """Prepare an idle session for new work, with a new deadline. Its silence while it was idle does not count."""
         self.deadline = deadline
         self.excuse_silence()
         self.forget_errors()
 
     def excuse_silence(self) -> None:
-        """The peer has been waiting for us, so its silence until now does not mean that it is lost."""
+        """Count the server's silence from now on. Call this when the server had to wait for us, and so had nothing to
+        send.
+        """
         self._resumed = time.monotonic()
 
     def send(self, data: bytes, *, has_reader: bool = False) -> bool:
-        """Write all of a text to the command's standard input. Returns False if the command has stopped reading.
+        """Write all of `data` to the command's standard input. Return False if the command has stopped reading.
 
-        If it `has_reader`, another thread takes the output and watches the connection.
+        While the command accepts no data, this reads its output and watches the connection. Set `has_reader` if another
+        thread does that.
         """
         view = memoryview(data)
         while view:
             if self._channel.closed:
                 return False
+
             try:
                 with _named():
                     sent = self._send(bytes(view[:CHUNK]))
             except ConnectionLost:
+                # If the connection still works, then only this channel was closed.
                 if self._protocol.is_active():
                     return False
                 raise
+
+            # The command may be blocked on writing its output, and will read on only after that has been taken.
             if sent == 0 and not has_reader:
                 self.pump()
                 self._check_alive()
@@ -270,7 +296,10 @@ class CommandSession:
                 self._channel.shutdown_write()
 
     def pump(self) -> None:
-        """Read the data of both streams that are available now. What arrives meanwhile waits, which bounds memory."""
+        """Read what is available now from both output streams.
+
+        Output that arrives in the meantime is left for the next call, which bounds the memory used.
+        """
         channel = self._channel
         if channel.recv_ready():
             with _named():
@@ -282,7 +311,7 @@ class CommandSession:
             self._errors = (self._errors + data)[-ERRORS_KEPT:]
 
     def wait(self) -> bool:
-        """Wait for more output and read it. Returns False if there will be none."""
+        """Wait for more output and read it. Return False if no more will come."""
         channel = self._channel
         silence_after_exit = 0.0
         while not self._changed.wait(self._patience(SLICE)):
@@ -291,18 +320,22 @@ class CommandSession:
                 if silence_after_exit >= AFTER_EXIT:
                     return False
                 silence_after_exit += SLICE
+
         ended = channel.eof_received or channel.closed
         self.pump()
         return not ended
 
     def finish(self) -> int:
-        """Read all output and wait for the end. Returns the exit status, or -1 if there is none."""
+        """Read all output and wait for the command to end. Return its exit status, or -1 if there is none."""
         while self.wait():
             pass
         while not self._channel.status_event.wait(self._patience(SLICE)):
             self._check_alive()
         self.pump()
-        if self._is_bulk and not self._channel.eof_received:  # sshd sends the exit status ahead of buffered output
+
+        # sshd sends the exit status ahead of buffered output, so only the end of the stream proves that nothing is
+        # missing.
+        if self._is_bulk and not self._channel.eof_received:
             raise ConnectionLost("the host closed it")
         if self._channel.exit_status == -1:
             # Paramiko closes the channels of a broken connection a moment before it reports the break.
@@ -312,14 +345,18 @@ class CommandSession:
         return self._channel.exit_status
 
     def close(self) -> None:
-        """End the session. A program that is still running is not killed: it ends when it next writes a line."""
+        """Close the session. A program that is still running is not killed, but ends when it next writes a line."""
         with suppress(ConnectionLost), _named():
             self._channel.close()
 
     def _patience(self, longest: float) -> float:
+        """Return the seconds to wait: `longest`, or less if the deadline comes sooner."""
         return max(0.0, min(longest, self.deadline - time.monotonic()))
 
     def _check_alive(self) -> None:
+        """Raise if the deadline has passed or the server has been silent for too long. Ping it after a shorter
+        silence.
+        """
         now = time.monotonic()
         if now >= self.deadline:
             raise DeadlineExceeded
@@ -348,7 +385,7 @@ class LineSplitter:
             self._on_line(line.decode("utf-8", "replace"))
 
     def end(self) -> None:
-        """The last line, if it has no newline."""
+        """Pass on the last line, if it did not end with a newline."""
         rest, self._rest = b"".join(self._rest), []
         if rest:
             self._on_line(rest.decode("utf-8", "replace"))

@@ -1,8 +1,10 @@
-"""Runs programs in a session, one after another if they allow it.
+"""Runs sh programs in an SSH session, and reuses the session for further programs where possible.
 
-A session costs a host the start of a login shell and of sudo, which is more than most programs cost. So root's shell
-stays, and starts a new `sh` for each program: they share nothing but the login. A program is sent only after the
-previous one has ended, because `sh` reads ahead. One that fails ends the session, since it may have left input unread.
+A new session makes the host start a login shell and sudo, which costs more than most programs do. So root's shell stays
+open in a loop, and starts a new `sh` for each program. The programs share nothing but the login.
+
+A program is sent only after the previous one has ended, because `sh` reads ahead. A program that fails ends the
+session, since it may have left some of its input unread.
 """
 
 from __future__ import annotations
@@ -15,19 +17,28 @@ from mesosctl.transport.session import CommandSession, DeadlineExceeded, LineSpl
 from mesosctl.transport.sudo import Greeting
 
 ONE_PROGRAM = "exec sh -s"
+"""The command of a session that runs a single program, which lasts until the end of the input."""
 PROGRAMS = 'while read -r marker; do sh -s || exit; echo "$marker"; done'
-"""Each program follows a line that is printed back when it has succeeded."""
+"""The command of a reusable session. Each program is preceded by a marker line, which is echoed when it has
+succeeded.
+"""
 GREETING = 10.0
-"""Seconds until a host that has not begun a program gets the end of its input. A forced command may wait for that."""
+"""The seconds to wait for a program to start, before the session's input is closed.
+
+sshd may have run a forced command instead of our shell, and that command may be waiting for the end of its input.
+"""
 
 
 def ends_itself(program: str) -> bool:
-    """Whether a program needs no end of input."""
+    """Return whether a program ends with `exit`, so that its input can stay open for the next program."""
     return program.endswith("; exit\n")
 
 
 class ProgramRun:
-    """One program in a session that runs `PROGRAMS` if it ends itself, and `ONE_PROGRAM` otherwise."""
+    """Sends one program to a session, and passes its output on line by line.
+
+    The session's command must be `PROGRAMS` if the program `ends_itself`, and `ONE_PROGRAM` otherwise.
+    """
 
     def __init__(self, program: str, on_line: Callable[[str], None]) -> None:
         self._program = program
@@ -36,57 +47,69 @@ class ProgramRun:
         self._lines = LineSplitter(self._line)
         self._greeting = Greeting(self._lines.feed)
         self.feed = self._greeting.feed
-        """Takes the session's output."""
+        """The callback that must be given the session's output."""
         self._is_done = False
         self.shell_remains = False
-        """Whether the session takes another program."""
+        """Whether the session is still open after the program, and can run another."""
 
     @property
     def has_begun(self) -> bool:
+        """Whether root's shell has reported that it is starting the program."""
         return self._greeting.over
 
     @property
     def words(self) -> str:
-        """What the host has said instead."""
+        """What the host printed before the program began. It may explain why the program never did."""
         return self._greeting.words
 
     def run_in(self, session: CommandSession) -> int:
-        """Returns the exit status, or -1 if there is none. Raises what `CommandSession` raises."""
+        """Run the program, and return its exit status, or -1 if there is none.
+
+        The exceptions of `CommandSession` pass through.
+        """
         try:
             return self._run_in(session)
         finally:
-            # The idle session keeps this object. The programs and readers of a thousand hosts take hundreds of MB.
+            # The idle session keeps this object alive. Release the program and the callback, which for a thousand hosts
+            # would take hundreds of MB.
             self._program, self._on_line = "", lambda line: None
 
     def _run_in(self, session: CommandSession) -> int:
         is_shared = ends_itself(self._program)
         marker = f"{self._marker}\n" if is_shared else ""
         session.send(f"{marker}{self._greeting.command}\n{self._program}".encode())
+
         if is_shared and self._begins(session):
             while not self._is_done and session.wait():
                 pass
             self.shell_remains = self._is_done
             if self._is_done:
                 return 0
+
+        # The session cannot be reused, so let it end, and take its exit status.
         session.end_input()
         status = session.finish()
         self._lines.end()
         return status
 
     def _begins(self, session: CommandSession) -> bool:
+        """Wait up to `GREETING` seconds for the program to begin, and return whether it has."""
         deadline, session.deadline = session.deadline, min(session.deadline, time.monotonic() + GREETING)
         try:
             while not self.has_begun and session.wait():
                 pass
         except DeadlineExceeded:
+            # Only the session's own deadline is an error, not the shorter one that was set above.
             if session.deadline == deadline:
                 raise
         session.deadline = deadline
         return self.has_begun
 
     def _line(self, line: str) -> None:
+        """Pass on a line of output. The marker, which may follow an unfinished last line, ends the program's output."""
         if self._is_done:
-            return  # of a daemon that the program has started
+            # This line comes from a daemon that the program has started.
+            return
         self._is_done = line.endswith(self._marker)
         if line != self._marker:
             self._on_line(line.removesuffix(self._marker))

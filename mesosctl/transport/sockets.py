@@ -1,9 +1,9 @@
-"""Sockets for SSH: connected over TCP or through a ProxyCommand, read in large pieces, and idle without wake-ups.
+"""Provides the sockets under SSH connections: over TCP (`Connector`), or through a ProxyCommand (`ProxyCommandSocket`).
 
-`BufferedSocket` sits between Paramiko and a socket (or a bastion's forwarded channel). Paramiko reads a packet in two
-or three small pieces and wakes up every 0.1 s. A `BufferedSocket` reduces that to one system call per burst and one
-wake-up per minute. It also disconnects from a peer that stays silent during login, and any thread can close it, which
-ends every blocked read and write at once.
+`BufferedSocket` sits between Paramiko and such a socket, or a bastion's forwarded channel. On its own, Paramiko reads
+each packet in two or three small pieces, and wakes up every 0.1 s. The wrapper reduces that to one system call per
+burst and one wake-up per minute. It also gives up on a server that stays silent during login. Any thread can close it,
+which ends every blocked read and write at once.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ TICK = 60.0
 STALL = 60.0
 """Seconds after which a peer that takes no data, or does not answer at all, counts as lost."""
 FILES = 65536
-"""Open files asked for, as far as the system allows."""
+"""The limit of open files that this process asks for, as far as the system allows."""
 QUICKACK: int = getattr(socket, "TCP_QUICKACK", 0)
-"""Linux only."""
+"""The socket option that turns off delayed acknowledgements. It exists only on Linux, and is 0 elsewhere."""
 
 AddressInfo = tuple[Any, ...]
 """An entry of socket.getaddrinfo."""
@@ -50,14 +50,16 @@ class Stream(Protocol):
 
 
 class SilentPeer(OSError):
-    """The peer was silent for longer than a login may take. Not a TimeoutError, because Paramiko would try again."""
+    """The server was silent for too long during login. This is no TimeoutError, because Paramiko would retry after
+    one.
+    """
 
 
 class BufferedSocket:
     """A buffered stream with a time limit. Paramiko uses it as a socket."""
 
     def __init__(self, stream: Stream, patience: float) -> None:
-        """`patience`: seconds of silence after which a read fails; `relax` lifts the limit after login."""
+        """Wrap a stream. A read fails after `patience` seconds of silence, until `lift_login_timeout` is called."""
         self._stream = stream
         self._socket = stream if isinstance(stream, socket.socket) else None
         self._tcp = self._socket if self._socket and self._socket.family != socket.AF_UNIX else None
@@ -72,7 +74,7 @@ class BufferedSocket:
         stream.settimeout(patience)
 
     def relax(self) -> None:
-        """The login is done: from now on silence is normal."""
+        """Stop treating silence as an error, because the login is complete."""
         self._patience = None
         self._stream.settimeout(TICK)
 
@@ -93,6 +95,7 @@ class BufferedSocket:
                 raise
             self.gave_up = True
             raise SilentPeer(errno.ETIMEDOUT, "no answer") from None
+
         self._offset = 0
         self.heard = time.monotonic()
         if self._tcp is not None and QUICKACK and not self._closed:
@@ -116,19 +119,19 @@ class BufferedSocket:
         if self._socket is not None:
             hang_up(self._socket)
         else:
-            # a channel of the bastion's connection, which may have ended first
+            # The stream is a channel of the bastion's connection, which may have ended first.
             with contextlib.suppress(SSHException, EOFError, OSError):
                 self._stream.close()
 
     def settimeout(self, timeout: float | None) -> None:
-        """Ignore Paramiko's time limit of 0.1 s; see the module."""
+        """Ignore the timeout of 0.1 s that Paramiko sets, so that an idle connection does not wake up all the time."""
 
     def getpeername(self) -> object:
         return self._tcp.getpeername() if self._tcp is not None else ("", 0)
 
 
 def hang_up(sock: socket.socket) -> None:
-    """Close a socket that other threads may be blocked on: shutdown wakes them, close alone does not."""
+    """Close a socket on which other threads may be blocked. `shutdown` wakes them, which `close` alone does not."""
     with contextlib.suppress(OSError):  # not connected yet, or the peer was quicker
         sock.shutdown(socket.SHUT_RDWR)
     sock.close()
@@ -147,7 +150,7 @@ class Connector:
         self._stopped = threading.Event()
 
     def stop(self) -> None:
-        """Makes every current and later `dial` fail with the cause `interrupted`."""
+        """Make every current and later `dial` fail with the cause `interrupted`."""
         self._stopped.set()
         with self._lock:
             pending = list(self._dialling)
@@ -155,9 +158,10 @@ class Connector:
             hang_up(sock)
 
     def dial(self, host: str, address: str, port: int, timeout: float) -> socket.socket:
-        """Connect to `address`, trying all addresses of a name. `timeout`: seconds, for each of them.
+        """Connect to `address`, trying each IP address that it resolves to for up to `timeout` seconds.
 
-        Raises TransportError: unresolvable, refused, unreachable, timeout, interrupted. It names `host`.
+        `host` is the name to use in errors. Raise TransportError with the cause `unresolvable`, `refused`,
+        `unreachable`, `timeout` or `interrupted`.
         """
         failure: OSError | None = None
         for target in self._resolve(host, address, port, timeout):
@@ -170,10 +174,12 @@ class Connector:
         raise _unconnected(host, address, port, timeout, failure)
 
     def _connect(self, target: AddressInfo, timeout: float) -> socket.socket:
+        """Connect to one IP address. While it connects, the socket is registered so that `stop` can close it."""
         family, kind, protocol, _, where = target
         sock = socket.socket(family, kind, protocol)
         with self._lock:
             self._dialling.add(sock)
+
         try:
             if self._stopped.is_set():
                 raise OSError(errno.ECANCELED, "interrupted")
@@ -189,11 +195,16 @@ class Connector:
         return sock
 
     def _resolve(self, host: str, address: str, port: int, timeout: float) -> list[AddressInfo]:
-        """Resolve a name. The resolver cannot be cancelled, so it runs in a thread."""
+        """Return the IP addresses of a name, or raise TransportError.
+
+        The resolver cannot be cancelled, so it runs in a thread, which is abandoned after `timeout` or an interruption.
+        """
         try:
             return _addresses(address, port, socket.AI_NUMERICHOST)
         except (socket.gaierror, UnicodeError):
-            pass  # a name
+            # It is a name, and not an IP address.
+            pass
+
         answer: queue.SimpleQueue[list[AddressInfo] | Exception] = queue.SimpleQueue()
 
         def ask() -> None:
@@ -210,6 +221,7 @@ class Connector:
             with contextlib.suppress(queue.Empty):
                 outcome = answer.get(timeout=0.5)
                 break
+
         if isinstance(outcome, Exception):
             reason = outcome.strerror if isinstance(outcome, OSError) and outcome.strerror else str(outcome)
             raise TransportError(
@@ -245,6 +257,7 @@ def _tune(sock: socket.socket) -> None:
 
 
 def _unconnected(host: str, address: str, port: int, timeout: float, error: OSError) -> TransportError:
+    """Return the TransportError, with advice, for a TCP connection that could not be made."""
     where = f"{address} port {port}"
     if isinstance(error, TimeoutError) or error.errno == errno.ETIMEDOUT:
         return TransportError(
@@ -253,6 +266,7 @@ def _unconnected(host: str, address: str, port: int, timeout: float, error: OSEr
             host=host,
             fix="is the host up, and does a firewall block this port? ssh.connect_timeout sets the limit",
         )
+
     if isinstance(error, ConnectionRefusedError):
         return TransportError(
             "refused",
@@ -260,6 +274,7 @@ def _unconnected(host: str, address: str, port: int, timeout: float, error: OSEr
             host=host,
             fix="start sshd on the host, or correct ssh.port in the inventory",
         )
+
     return TransportError(
         "unreachable",
         f"{where} cannot be reached ({error.strerror or error})",
@@ -269,17 +284,17 @@ def _unconnected(host: str, address: str, port: int, timeout: float, error: OSEr
 
 
 KEPT = 4096
-"""Bytes that are kept of the program's standard error."""
+"""The bytes that are kept of a ProxyCommand's standard error."""
 
 UNINTERRUPTED = 'trap "" INT; exec "$0" -c "$1"'
-"""Ctrl-C reaches the program too, but the connections must end in order."""
+"""Runs a ProxyCommand with SIGINT ignored. Ctrl-C would otherwise kill it before its connection is closed in order."""
 
 
 class Carried(socket.socket):
-    """A socket whose other end is the standard input and output of a program. Closing it ends the program."""
+    """A socket whose other end is the standard input and output of a ProxyCommand. Closing it ends that program."""
 
     def __init__(self, command: str) -> None:
-        """Start the command in the user's shell, as ssh(1) does. Raises OSError."""
+        """Start the command in the user's shell, as ssh(1) does. Raise OSError if that fails."""
         ours, theirs = socket.socketpair()
         with theirs:
             shell = os.environ.get("SHELL") or "/bin/sh"
@@ -293,6 +308,7 @@ class Carried(socket.socket):
             except BaseException:
                 ours.close()
                 raise
+
         super().__init__(fileno=ours.detach())
         self._errors = b""
         self._ended = threading.Event()
@@ -304,13 +320,15 @@ class Carried(socket.socket):
             self._process.send_signal(signal.SIGHUP)
 
     def last_words(self, patience: float) -> str | None:
-        """The program's standard error; None while it runs. `patience`: seconds to wait for its end."""
+        """Wait up to `timeout` seconds for the program to exit, and return its standard error, or None if it still
+        runs.
+        """
         if not self._ended.wait(patience):
             return None
         return self._errors.decode("utf-8", "replace").strip()
 
     def _listen(self) -> None:
-        """Reads the program's errors, and takes note of its end."""
+        """Keep the end of the program's standard error, and signal when the program has exited."""
         assert self._process.stderr is not None
         with self._process.stderr as errors:
             while data := os.read(errors.fileno(), KEPT):

@@ -1,11 +1,12 @@
-"""The transport: Fabric connections on Paramiko, with host keys verified on every hop.
+"""Implements the SSH transport: it connects to hosts, and runs programs and transfers files there as root.
 
-Fabric accepts any host key, and opens plain connections to jump hosts. So `SshTransport` opens every connection itself,
-including those to bastions, with a policy that accepts only stored keys. All connections share what is costly: private
-keys, the agent, known_hosts files, OpenSSH configurations, and the connection to a bastion.
+`SshTransport` opens connections with Fabric and Paramiko, and returns an `SshConnection` for each host. By itself,
+Fabric would accept any host key, also from bastions (jump hosts). So `SshTransport` opens every hop, with a policy that
+accepts only stored keys. All connections share what is costly: private keys, the agent, known_hosts files, OpenSSH
+configurations, and the connection to a bastion.
 
-`OnlyKey` and `WithoutOperatorKey` log in with fewer means, to prove that one key opens a host, or that the host opens
-without it.
+`OnlyKey` and `WithoutOperatorKey` log in with fewer credentials. They prove that one particular key opens a host, or
+that a host can still be entered without the cluster's key.
 """
 
 from __future__ import annotations
@@ -49,10 +50,10 @@ from mesosctl.transport.ssh_errors import explain, no_program
 from mesosctl.transport.sudo import Greeting, Root, put_script
 
 HostKeyCheck = Callable[[SshEndpoint, Stored, HostKey], None]
-"""Compares a server's key with the stored ones. Raises TransportError to reject it."""
+"""A function that compares a server's key with the stored ones, and raises TransportError to reject it."""
 
 PATIENCE = (0.01, 0.03, 0.1, 0.3)
-"""Waits between attempts to open a session, before another connection is used."""
+"""The seconds to wait after each refused attempt to open a session. After the last, a new connection is made."""
 NO_ALIASES = SSHConfig()
 """Replaces ~/.ssh/config for Fabric, because `Endpoints` has already applied it."""
 
@@ -73,16 +74,18 @@ class SshTransport:
         self.interrupted = False
 
     def connect(self, host: Host) -> SshConnection:
-        """Connect and log in, host keys verified. Raises TransportError."""
+        """Connect to a host, verify the host keys on the way, and log in. Raise TransportError on failure."""
         endpoint = self._endpoints.of(host)
-        if endpoint.user != host.ssh.user:  # in place of root, by the OpenSSH client configuration
+        # The OpenSSH client configuration has replaced root with another user, who needs sudo.
+        if endpoint.user != host.ssh.user:
             host = replace(host, ssh=replace(host.ssh, user=endpoint.user, sudo=True))
         return SshConnection(self, host, lambda: self._open(endpoint, judge))
 
     def show_key(self, host: Host, met: HostKeyCheck) -> None:
-        """Ask a host for its key without logging in. `met` is called with the bastions on the way, then with the host.
+        """Get a host's key without logging in, and pass it to `on_key`.
 
-        Raises TransportError, and what `met` raises.
+        `on_key` is first called for each bastion on the way. Its exceptions pass through, and a failed connection
+        raises TransportError.
         """
 
         def look(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> None:
@@ -119,17 +122,22 @@ class SshTransport:
             wire.close()
 
     def _open(self, endpoint: SshEndpoint, check: HostKeyCheck) -> FabricConnection:
+        """Return a logged-in connection to a host or a bastion, prompting for passphrases or a password if
+        necessary.
+        """
         history = LoginHistory()
 
         def connect(typed_password: str) -> FabricConnection:
-            # A scan for host keys may pass a bastion that is not trusted yet. That one must not get a password.
+            # A scan for host keys may pass a bastion that is not trusted yet, and that must not be sent a password. So
+            # a typed password always requires a stored host key.
             verify = judge if typed_password else check
             try:
                 return self._attempt(endpoint, verify, history, typed_password)
             except LoginRefused as refusal:
                 if not refusal.is_cut_short:
                     raise
-            # Once more, for the password or the remaining keys. The cluster's key may have been the one too many.
+            # The server disconnected after too many keys, perhaps just as the cluster's key was offered. A second
+            # connection goes on with the password or the remaining keys.
             return self._attempt(endpoint, verify, history, typed_password)
 
         try:
@@ -142,8 +150,13 @@ class SshTransport:
     def _attempt(
         self, endpoint: SshEndpoint, judge: HostKeyCheck, history: LoginHistory, typed_password: str = ""
     ) -> FabricConnection:
+        """Make one connection, directly or through a bastion or a ProxyCommand, and try to log in on it.
+
+        `check_key` decides whether the server's host key is trusted. Failures are raised as TransportError.
+        """
         stored = self._trusted.stored(endpoint)
         options: dict[str, Any] = {"auth_strategy": SshLogin(endpoint, self._keyring, history, typed_password)}
+
         carried: Carried | None = None
         gateway: FabricConnection | bool = False  # False keeps Fabric from looking for one itself
         if endpoint.jump is not None:
@@ -172,6 +185,7 @@ class SshTransport:
             connect_kwargs={"transport_factory": start, **options},
         )
         connection.client.set_missing_host_key_policy(Verify(lambda key: judge(endpoint, stored, key)))
+
         try:
             connection.open()
         except BaseException as error:
@@ -184,17 +198,23 @@ class SshTransport:
             if carried and (words := carried.last_words(1.0)) is not None:
                 raise _dropped(endpoint, words) from None
             raise explain(error, endpoint, silent=protocol is not None and protocol.wire.gave_up) from None
+
         connection.transport.wire.relax()
         return connection
 
     def _bastion(self, endpoint: SshEndpoint, jump: SshEndpoint, judge: HostKeyCheck) -> FabricConnection:
-        """The connection to a bastion, shared by all hosts behind it, including a failure."""
+        """Return the connection to the bastion `jump`, which all hosts behind it share.
+
+        The first thread that needs it connects, and the others wait for its result. If it fails, they all raise
+        BastionError. A failed or lost connection is opened anew by the next caller.
+        """
         key = _identity(jump)
         with self._lock:
             future = self._bastions.get(key)
             mine = future is None or (future.done() and not future.result().is_connected)
             if future is None or mine:
                 future = self._bastions[key] = Future()
+
         if mine:
             try:
                 future.set_result(self._open(jump, judge))
@@ -202,6 +222,7 @@ class SshTransport:
                 with self._lock:
                     del self._bastions[key]
                 future.set_exception(error)
+
         try:
             return future.result()
         except TransportError as error:
@@ -227,7 +248,7 @@ def _dropped(endpoint: SshEndpoint, words: str) -> TransportError:
 
 
 def _identity(endpoint: SshEndpoint | None) -> tuple[Any, ...]:
-    """The identity of a bastion: addresses and users of the whole route."""
+    """Return a dictionary key that identifies a bastion by the addresses, users and keys of the whole route to it."""
     if endpoint is None:
         return ()
     return (
@@ -241,7 +262,7 @@ def _identity(endpoint: SshEndpoint | None) -> tuple[Any, ...]:
 
 
 class BastionError(TransportError):
-    """The failure is the bastion's, so every host behind it would have it."""
+    """The connection to a bastion has failed, so every host behind it would fail in the same way."""
 
 
 class KeyShown(Exception):
@@ -249,7 +270,9 @@ class KeyShown(Exception):
 
 
 class Verify(MissingHostKeyPolicy):
-    """Lets a function judge every host key; Paramiko's own tables stay empty."""
+    """A host key policy that passes every key to a function. Paramiko's own tables stay empty, so each key is
+    "missing".
+    """
 
     def __init__(self, check: Callable[[HostKey], None]) -> None:
         self._check = check
@@ -263,7 +286,7 @@ class SshConnection:
     """An open connection to one host; used by one thread at a time."""
 
     def __init__(self, transport: SshTransport, host: Host, log_in: Callable[[], FabricConnection]) -> None:
-        """`log_in` makes a connection; raises TransportError."""
+        """Connect to the host by calling `log_in`, which may raise TransportError. It is called again to reconnect."""
         self._transport = transport
         self._host = host
         self._log_in = log_in
@@ -272,7 +295,9 @@ class SshConnection:
         """The current session. Between calls it is a shell that waits for another program."""
 
     def run(self, program: str, on_line: Callable[[str], None], *, timeout: float) -> Completed:
-        """Run a sh program as root; see `transport.Connection`."""
+        """Run a sh program as root, in the idle shell of the previous program if possible; see
+        `transport.Connection`.
+        """
         if self._shell and ends_itself(program):
             with self._watched(timeout):
                 self._shell.resume(time.monotonic() + timeout)
@@ -281,12 +306,17 @@ class SshConnection:
                 if attempt.has_begun:
                     return self._completed(attempt, self._shell, status)
             # The host has ended the idle session, and the program has not run.
+
         attempt = ProgramRun(program, on_line)
         with self._watched(timeout):
             session = self._start(PROGRAMS if ends_itself(program) else ONE_PROGRAM, attempt.feed, timeout)
             return self._completed(attempt, session, attempt.run_in(session))
 
     def _completed(self, attempt: ProgramRun, session: CommandSession, status: int) -> Completed:
+        """Return a program's result, and close its session unless it can be reused.
+
+        Raise TransportError if the program never began, or if root's shell was killed.
+        """
         if not attempt.shell_remains:
             self.log_out()
         if not attempt.has_begun:
@@ -305,15 +335,20 @@ class SshConnection:
             session.close()
 
     def put(self, source: BinaryIO, path: str, *, timeout: float) -> None:
-        """Write a seekable stream, from its current position, to a file of root (0600), by rename."""
+        """Write a seekable stream, from its current position, to a file that belongs to root and has mode 0600.
+
+        The file appears under its name only when it is complete.
+        """
         start = source.tell()
         size = source.seek(0, os.SEEK_END) - start
         source.seek(start)
+
         with self._watched(timeout):
             session = self._start(put_script(path, size), lambda data: None, timeout)
             while (data := source.read(CHUNK * 8)) and session.send(data):
                 session.pump()
             session.end_input()
+
             if session.finish() != 0:
                 full = "No space left" in session.errors
                 raise TransportError(
@@ -335,7 +370,7 @@ class SshConnection:
             return self._ended(greeting, session, session.finish())
 
     def upload(self, script: str, chunks: Iterable[bytes]) -> Completed:
-        """Feed a script; see `transport.Connection`."""
+        """Run a script with `chunks` as its standard input; see `transport.Connection`."""
         greeting = Greeting(lambda data: None)
         with self._watched(math.inf):
             session = self._start(f"{greeting.command}; {script}", greeting.feed, math.inf)
@@ -348,7 +383,9 @@ class SshConnection:
             return self._ended(greeting, session, session.finish())
 
     def pipe(self, script: str) -> Pipe:
-        """Start a sh script as root. It has no time limit, and lasts until the next call."""
+        """Start a sh script as root, and return its streams. It has no time limit, and lasts until this connection's
+        next call.
+        """
         arrived: deque[bytes] = deque()
         greeting = Greeting(arrived.append)
         with self._watched(math.inf):
@@ -356,19 +393,21 @@ class SshConnection:
         return Pipe(session, arrived, lambda: self._watched(math.inf))
 
     def _ended(self, greeting: Greeting, session: CommandSession, status: int) -> Completed:
+        """Close a script's session, and return its result. Raise TransportError if the script never began."""
         self.log_out()
         if not greeting.over:
             raise no_program(self._host, greeting.words, session.errors)
         return Completed(status, session.errors)
 
     def channel(self, address: str, port: int) -> Channel:
-        """A TCP connection from the host.
+        """Return a channel with a TCP connection from the host to an address and port.
 
-        Raises paramiko's ChannelException if the host makes none, and ConnectionLost if the host itself is gone.
+        Raise Paramiko's ChannelException if the host cannot connect, and ConnectionLost if the host itself is gone.
         """
         protocol, timeout, began = self._connection.transport, self._host.ssh.connect_timeout, time.monotonic()
         try:
-            protocol.ping()  # its answer tells a silent target from a silent host
+            # The reply to this ping shows whether a timeout is the fault of the target or of the host.
+            protocol.ping()
             opened: Channel = protocol.open_channel("direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=timeout)
         except ChannelException:
             raise
@@ -384,7 +423,7 @@ class SshConnection:
     def _start(
         self, script: str, on_output: Callable[[bytes], None], timeout: float, *, is_bulk: bool = False
     ) -> CommandSession:
-        """A new session in which root runs a script. It replaces the previous one."""
+        """Close the previous session, and return a new one in which root runs a script."""
         self.log_out()
         root = Root(self._host, script, on_output)
         self._shell = self._begin(root, time.monotonic() + timeout, is_bulk)
@@ -393,7 +432,7 @@ class SshConnection:
 
     @contextmanager
     def _watched(self, timeout: float) -> Iterator[None]:
-        """Ends the session if the body fails, and turns the session's failures into TransportErrors."""
+        """Close the session if the `with` block fails, and turn the session's exceptions into TransportErrors."""
         try:
             try:
                 yield
@@ -411,8 +450,10 @@ class SshConnection:
             ) from None
 
     def _begin(self, root: Root, deadline: float, is_bulk: bool) -> CommandSession:
-        """Start a command. With `MaxSessions 1` the server needs a moment to end the previous session, or another
-        connection if a program still holds it.
+        """Open a session that runs `root.command`, retrying if the server refuses.
+
+        With `MaxSessions 1`, the server needs a moment to end the previous session. If a program still holds that
+        session, only a new connection helps.
         """
         for patience in PATIENCE:
             try:
@@ -421,13 +462,16 @@ class SshConnection:
                 )
             except SessionRefused:
                 time.sleep(patience)
+
         spent, self._connection = self._connection, self._log_in()
         self._transport.release(spent)
         return CommandSession(self._connection.transport, root.command, root.on_output, deadline, is_bulk=is_bulk)
 
     def _failure(self, error: Exception, timeout: float) -> TransportError:
+        """Return the TransportError for a session that was interrupted, timed out, or lost its connection."""
         if self._transport.interrupted:
             return TransportError("interrupted", "interrupted while it was running", host=self._host.name)
+
         if isinstance(error, DeadlineExceeded):
             return TransportError(
                 "timeout",
@@ -435,6 +479,7 @@ class SshConnection:
                 host=self._host.name,
                 fix="check what the host is doing, and run it again",
             )
+
         return TransportError(
             "connection-lost",
             f"the connection was lost ({error})",
@@ -444,7 +489,7 @@ class SshConnection:
 
 
 class OnlyKey(SshTransport):
-    """Logs in with the key of one file, and neither with another key nor with a password."""
+    """A transport that logs in to hosts only with the key in one file, and never with another key or a password."""
 
     def __init__(self, cluster: DeclaredCluster, key: Path) -> None:
         super().__init__(cluster)
@@ -457,7 +502,9 @@ class OnlyKey(SshTransport):
 
 
 class WithoutOperatorKey(SshTransport):
-    """Logs in with everything except the cluster's own key, wherever that is named."""
+    """A transport that logs in with any credential except the cluster's own key, even if that is also in the SSH
+    agent.
+    """
 
     def __init__(self, cluster: DeclaredCluster) -> None:
         super().__init__(cluster)
