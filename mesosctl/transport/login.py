@@ -168,9 +168,11 @@ class Keyring:
         """
         with self._lock:
             if identity.path not in self._files:
-                typed = self._prompts.accepted(Question(Purpose.PASSPHRASE, identity.path))
+                typed_passphrase = self._prompts.accepted(Question(Purpose.PASSPHRASE, identity.path))
                 try:
-                    self._files[identity.path] = _read_key(identity.path, typed or value_of(identity.passphrase))
+                    self._files[identity.path] = _read_key(
+                        identity.path, typed_passphrase or value_of(identity.passphrase)
+                    )
                 except LockedKey as error:
                     self._files[identity.path] = error
                     if isinstance(error, EncryptedKey):
@@ -205,20 +207,22 @@ class Keyring:
         Problems with key files are appended to `problems`.
         """
         certificates = list(_certificates(endpoint.certificates, problems))
-        own = list(self._own(endpoint, problems))
-        for candidate in own:
+        host_candidates = list(self._own(endpoint, problems))
+        for candidate in host_candidates:
             yield from _certified(candidate, certificates)
 
         # The SSH agent may hold the nodes' key too, so it is filtered out here. If that key is restricted, sshd would
         # accept it but give no shell.
-        of_nodes = self._node_key()
-        named = {candidate.key.asbytes() for candidate in (*own, *of_nodes)}
-        shared = [candidate for candidate in self._shared(endpoint, problems) if candidate.key.asbytes() not in named]
+        node_candidates = self._node_key()
+        excluded_keys = {candidate.key.asbytes() for candidate in (*host_candidates, *node_candidates)}
+        shared = [
+            candidate for candidate in self._shared(endpoint, problems) if candidate.key.asbytes() not in excluded_keys
+        ]
         for candidate in sorted(shared, key=lambda candidate: candidate.key.asbytes() != self._favourite):
             yield from _certified(candidate, certificates)
 
         if self._may_use_node_key and endpoint.user == "root":
-            yield from of_nodes
+            yield from node_candidates
 
     def accepted(self, key: PKey) -> None:
         """Remember that a host has accepted this key, so that other hosts are offered it early."""
@@ -234,11 +238,11 @@ class Keyring:
     def _own(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
         """Yield the keys that the inventory or the OpenSSH client configuration sets for this server."""
         for identity in endpoint.identities:
-            if (public := _public_key(identity.path)) is not None:
+            if (public_key := _public_key(identity.path)) is not None:
                 # IdentityFile may point to a public key whose private half is in the agent.
-                held = [key for key in self._agent_keys(endpoint, problems) if key.asbytes() == public]
-                yield from (Candidate(f"agent key {identity.path}", key) for key in held[:1])
-                if not held:
+                agent_keys = [key for key in self._agent_keys(endpoint, problems) if key.asbytes() == public_key]
+                yield from (Candidate(f"agent key {identity.path}", key) for key in agent_keys[:1])
+                if not agent_keys:
                     problems.append(f"the SSH agent does not have the key {identity.path}")
                 continue
 
@@ -293,12 +297,10 @@ class Keyring:
             agent = self._agents[path]
             keys: tuple[PKey, ...] = agent.get_keys() if agent else ()
 
-        if (
-            agent is None
-            and endpoint.agent is not None
-            and (problem := f"no SSH agent answers at {path}") not in problems
-        ):
-            problems.append(problem)
+        if agent is None and endpoint.agent is not None:
+            problem = f"no SSH agent answers at {path}"
+            if problem not in problems:
+                problems.append(problem)
         return keys
 
 
@@ -355,14 +357,14 @@ def _certificates(paths: Iterable[Path], problems: list[str]) -> Iterator[Certif
 
 def _certified(candidate: Candidate, certificates: Iterable[Certificate]) -> Iterator[Candidate]:
     """Yield a key with each certificate that was issued for it, and then the key alone."""
-    beside = candidate.key.public_blob
+    adjacent_certificate = candidate.key.public_blob
     # Paramiko has loaded a certificate that lies next to the key file.
-    if beside is not None:
+    if adjacent_certificate is not None:
         yield Candidate(f"{candidate.label} with its certificate", candidate.key)
     for certificate in certificates:
-        if certificate.fits(candidate.key) and certificate.blob != beside:
+        if certificate.fits(candidate.key) and certificate.blob != adjacent_certificate:
             yield Candidate(f"{candidate.label} with {certificate.path}", _copy(candidate.key, certificate.blob))
-    yield candidate if beside is None else Candidate(candidate.label, _copy(candidate.key, None))
+    yield candidate if adjacent_certificate is None else Candidate(candidate.label, _copy(candidate.key, None))
 
 
 def _copy(key: PKey, blob: PublicBlob | None) -> PKey:
@@ -470,8 +472,8 @@ class SshLogin:
         key and a password.
         """
         history = self.history
-        is_new = bool(self.typed_password) or (bool(self._password) and "password" not in history.tried)
-        return is_new and history.takes_password and not history.needs_key_and_password
+        has_untried_password = bool(self.typed_password) or (bool(self._password) and "password" not in history.tried)
+        return has_untried_password and history.takes_password and not history.needs_key_and_password
 
     def _with_keys(self, transport: SshProtocol) -> bool:
         """Offer the keys one by one, and return whether one of them completed the login.
@@ -532,9 +534,9 @@ class SshLogin:
         self._ask_for_methods(transport)
         history.farewell = transport.farewell or history.farewell
 
-        encrypted = self.keyring.encrypted(self.endpoint) if hung_up or "publickey" in history.methods else []
+        encrypted_keys = self.keyring.encrypted(self.endpoint) if hung_up or "publickey" in history.methods else []
         is_cut_short = "too many" in transport.farewell.lower() and "password" not in history.tried
-        fixes = [UNLOCK] if encrypted else []
+        fixes = [UNLOCK] if encrypted_keys else []
         if is_cut_short and not self.endpoint.identities:
             fixes.append(TOO_MANY_KEYS)
         if history.takes_password and "password" not in history.tried and not self.endpoint.bastion:
@@ -542,12 +544,12 @@ class SshLogin:
         if history.tried or not fixes:
             fixes.append(OTHER_USER if self.endpoint.user == "root" else OTHER_LOGIN)
         fix = "; or ".join(fixes)
-        if not encrypted and is_this_machine(self.endpoint, transport.host_key):
+        if not encrypted_keys and is_this_machine(self.endpoint, transport.host_key):
             fix = f"{own_login_advice(self.endpoint)}\notherwise, {fix}"
 
-        cause = "passphrase" if encrypted and self.endpoint.identities else "authentication"
+        cause = "passphrase" if encrypted_keys and self.endpoint.identities else "authentication"
         refusal = LoginRefused(cause, self._what_happened(), host=self.endpoint.host, fix=fix)
-        refusal.takes_password, refusal.encrypted_keys = history.takes_password, encrypted
+        refusal.takes_password, refusal.encrypted_keys = history.takes_password, encrypted_keys
         refusal.is_cut_short = is_cut_short
         return refusal
 
@@ -555,8 +557,8 @@ class SshLogin:
         history = self.history
         # The address is left out where it adds nothing. The message is then the same for all hosts, and is shown only
         # once.
-        is_evident = (self.endpoint.address, self.endpoint.port) == (self.endpoint.host, 22)
-        server = "sshd" if is_evident else f"{self.endpoint.address} port {self.endpoint.port}"
+        is_default_address = (self.endpoint.address, self.endpoint.port) == (self.endpoint.host, 22)
+        server = "sshd" if is_default_address else f"{self.endpoint.address} port {self.endpoint.port}"
 
         parts = [f"{server} refused the login of {self.endpoint.user}"]
         parts.append(f"tried: {', '.join(history.tried)}" if history.tried else "there is no usable key or password")

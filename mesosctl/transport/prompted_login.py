@@ -62,17 +62,21 @@ def log_in(
         return reply is Reply.ACCEPTED
 
     # First try without asking: with the keys, and with a password that another host has accepted.
-    known = "" if has_password else prompts.accepted(question, login)
-    if works(known):
+    known_password = "" if has_password else prompts.accepted(question, login)
+    if works(known_password):
         return opened[0]
-    if known and may_ask:
+    if known_password and may_ask:
         prompts.reject(question, login)
 
+    # Then ask for the passphrases of encrypted keys, unless the operator has already typed a usable password.
     if question.purpose not in prompts.typed_ahead or not refusals[0].takes_password:
         for key in refusals[0].encrypted_keys:
             if unlocks(key) and works(""):
                 return opened[0]
-    if has_password or not refusals[-1].takes_password or (known and not may_ask):
+
+    # Finally ask for a password, unless the inventory has one, or the server accepts none.
+    has_no_other_password = bool(known_password) and not may_ask
+    if has_password or not refusals[-1].takes_password or has_no_other_password:
         raise refusals[-1]
 
     prompt = f"Password of {login}" if may_ask else None
@@ -82,9 +86,9 @@ def log_in(
         case Reply.MISSING:
             raise refusals[-1]
         case Reply.REJECTED:
-            what = f"the typed password of {endpoint.user} was rejected"
+            message = f"the typed password of {endpoint.user} was rejected"
         case Reply.WITHHELD:
-            what = f"the typed password of {endpoint.user} was not tried here, because another host rejected it"
+            message = f"the typed password of {endpoint.user} was not tried here, because another host rejected it"
 
-    root = ". sshd refuses root's password unless PermitRootLogin is yes" if endpoint.user == "root" else ""
-    raise LoginRefused("authentication", what, host=endpoint.host, fix=TYPED_PASSWORD + root)
+    root_hint = ". sshd refuses root's password unless PermitRootLogin is yes" if endpoint.user == "root" else ""
+    raise LoginRefused("authentication", message, host=endpoint.host, fix=TYPED_PASSWORD + root_hint)

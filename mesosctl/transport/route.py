@@ -102,16 +102,18 @@ class Routes:
         try:
             return self._forwarder(may_ask=False).dial(address, port)
         except NoTunnel as error:
-            obstacle = error
+            tunnel_error = error
 
         try:
             connection = dial_directly(address, port)
         except OSError as error:
-            if obstacle.cause in _ANSWERABLE and current_prompts().terminal:
+            if tunnel_error.cause in _ANSWERABLE and current_prompts().terminal:
                 self._instead_of_trying = Way.TUNNEL
                 return self._forwarder(may_ask=True).dial(address, port)
-            what = f"{obstacle.what}; without SSH, port {port} cannot be reached either ({error.strerror or error})"
-            raise NoTunnel(obstacle.cause, what, host=obstacle.host, fix=obstacle.fix) from None
+            message = (
+                f"{tunnel_error.what}; without SSH, port {port} cannot be reached either ({error.strerror or error})"
+            )
+            raise NoTunnel(tunnel_error.cause, message, host=tunnel_error.host, fix=tunnel_error.fix) from None
         self._instead_of_trying = Way.DIRECT
         return connection
 
@@ -158,9 +160,9 @@ class Routes:
         return server[1] == SSH_PORT or not _own_host_keys().isdisjoint(map(_without_comment, host.host_keys))
 
 
-def _is_same_place(one: str, other: str) -> bool:
+def _is_same_place(first: str, second: str) -> bool:
     """Return whether two names or addresses are equal, or resolve to a common address."""
-    return one.lower() == other.lower() or not _addresses_of(one).isdisjoint(_addresses_of(other))
+    return first.lower() == second.lower() or not _addresses_of(first).isdisjoint(_addresses_of(second))
 
 
 def _addresses_of(name: str) -> set[str]:

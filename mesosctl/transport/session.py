@@ -112,9 +112,9 @@ class SshProtocol(NegotiatingTransport):
     def _prefer(self, key_types: list[str]) -> None:
         """Put the stored types of host keys, and the fastest ciphers, first in the negotiation."""
         options = self.get_security_options()
-        stored = [name for key in key_types for name in (RSA_SIGNATURES if key == RSA else (key,))]
-        known = [name for name in stored if name in options.key_types]
-        options.key_types = [*known, *(name for name in options.key_types if name not in known)]
+        stored_types = [name for key in key_types for name in (RSA_SIGNATURES if key == RSA else (key,))]
+        preferred_types = [name for name in stored_types if name in options.key_types]
+        options.key_types = [*preferred_types, *(name for name in options.key_types if name not in preferred_types)]
 
         # Ciphers that authenticate what they encrypt come first: Paramiko compares other MACs byte by byte in Python.
         options.ciphers = sorted(options.ciphers, key=lambda name: "gcm" not in name)
@@ -228,11 +228,11 @@ class CommandSession:
         with _named():
             protocol.execute(self._channel, command)
 
-    def _open(self, patience: float) -> Channel:
+    def _open(self, timeout: float) -> Channel:
         try:
             if self._is_bulk:
-                return self._protocol.open_session(BULK_WINDOW, BULK_PACKET, timeout=patience)
-            return self._protocol.open_session(timeout=patience)
+                return self._protocol.open_session(BULK_WINDOW, BULK_PACKET, timeout=timeout)
+            return self._protocol.open_session(timeout=timeout)
         except ChannelException as error:
             raise SessionRefused(error.text) from None
 

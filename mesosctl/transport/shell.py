@@ -75,11 +75,11 @@ class ProgramRun:
             self._program, self._on_line = "", lambda line: None
 
     def _run_in(self, session: CommandSession) -> int:
-        is_shared = ends_itself(self._program)
-        marker = f"{self._marker}\n" if is_shared else ""
+        reuses_session = ends_itself(self._program)
+        marker = f"{self._marker}\n" if reuses_session else ""
         session.send(f"{marker}{self._greeting.command}\n{self._program}".encode())
 
-        if is_shared and self._begins(session):
+        if reuses_session and self._begins(session):
             while not self._is_done and session.wait():
                 pass
             self.shell_remains = self._is_done

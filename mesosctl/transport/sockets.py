@@ -175,7 +175,7 @@ class Connector:
 
     def _connect(self, target: AddressInfo, timeout: float) -> socket.socket:
         """Connect to one IP address. While it connects, the socket is registered so that `stop` can close it."""
-        family, kind, protocol, _, where = target
+        family, kind, protocol, _, socket_address = target
         sock = socket.socket(family, kind, protocol)
         with self._lock:
             self._dialling.add(sock)
@@ -184,7 +184,7 @@ class Connector:
             if self._stopped.is_set():
                 raise OSError(errno.ECANCELED, "interrupted")
             sock.settimeout(timeout)
-            sock.connect(where)
+            sock.connect(socket_address)
             _tune(sock)
         except BaseException:
             sock.close()
@@ -319,11 +319,11 @@ class Carried(socket.socket):
         with suppress(ProcessLookupError):
             self._process.send_signal(signal.SIGHUP)
 
-    def last_words(self, patience: float) -> str | None:
+    def last_words(self, timeout: float) -> str | None:
         """Wait up to `timeout` seconds for the program to exit, and return its standard error, or None if it still
         runs.
         """
-        if not self._ended.wait(patience):
+        if not self._ended.wait(timeout):
             return None
         return self._errors.decode("utf-8", "replace").strip()
 

@@ -81,7 +81,7 @@ class SshTransport:
             host = replace(host, ssh=replace(host.ssh, user=endpoint.user, sudo=True))
         return SshConnection(self, host, lambda: self._open(endpoint, judge))
 
-    def show_key(self, host: Host, met: HostKeyCheck) -> None:
+    def show_key(self, host: Host, on_key: HostKeyCheck) -> None:
         """Get a host's key without logging in, and pass it to `on_key`.
 
         `on_key` is first called for each bastion on the way. Its exceptions pass through, and a failed connection
@@ -89,7 +89,7 @@ class SshTransport:
         """
 
         def look(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> None:
-            met(endpoint, stored, key)
+            on_key(endpoint, stored, key)
             if not endpoint.bastion:
                 raise KeyShown
 
@@ -148,7 +148,7 @@ class SshTransport:
             raise
 
     def _attempt(
-        self, endpoint: SshEndpoint, judge: HostKeyCheck, history: LoginHistory, typed_password: str = ""
+        self, endpoint: SshEndpoint, check_key: HostKeyCheck, history: LoginHistory, typed_password: str = ""
     ) -> FabricConnection:
         """Make one connection, directly or through a bastion or a ProxyCommand, and try to log in on it.
 
@@ -157,12 +157,12 @@ class SshTransport:
         stored = self._trusted.stored(endpoint)
         options: dict[str, Any] = {"auth_strategy": SshLogin(endpoint, self._keyring, history, typed_password)}
 
-        carried: Carried | None = None
+        proxy_socket: Carried | None = None
         gateway: FabricConnection | bool = False  # False keeps Fabric from looking for one itself
         if endpoint.jump is not None:
-            gateway = self._bastion(endpoint, endpoint.jump, judge)
+            gateway = self._bastion(endpoint, endpoint.jump, check_key)
         elif endpoint.proxy_command:
-            options["sock"] = carried = _carried(endpoint, endpoint.proxy_command)
+            options["sock"] = proxy_socket = _carried(endpoint, endpoint.proxy_command)
         else:
             options["sock"] = self._dialler.dial(endpoint.host, endpoint.address, endpoint.port, endpoint.timeout)
 
@@ -184,7 +184,7 @@ class SshTransport:
             config=FabricConfig(lazy=True, ssh_config=NO_ALIASES),
             connect_kwargs={"transport_factory": start, **options},
         )
-        connection.client.set_missing_host_key_policy(Verify(lambda key: judge(endpoint, stored, key)))
+        connection.client.set_missing_host_key_policy(Verify(lambda key: check_key(endpoint, stored, key)))
 
         try:
             connection.open()
@@ -195,14 +195,14 @@ class SshTransport:
                 raise TransportError("interrupted", "interrupted while connecting", host=endpoint.host) from None
             if not isinstance(error, Exception) or isinstance(error, TransportError | KeyShown):
                 raise
-            if carried and (words := carried.last_words(1.0)) is not None:
-                raise _dropped(endpoint, words) from None
+            if proxy_socket and (proxy_errors := proxy_socket.last_words(1.0)) is not None:
+                raise _dropped(endpoint, proxy_errors) from None
             raise explain(error, endpoint, silent=protocol is not None and protocol.wire.gave_up) from None
 
         connection.transport.wire.relax()
         return connection
 
-    def _bastion(self, endpoint: SshEndpoint, jump: SshEndpoint, judge: HostKeyCheck) -> FabricConnection:
+    def _bastion(self, endpoint: SshEndpoint, jump: SshEndpoint, check_key: HostKeyCheck) -> FabricConnection:
         """Return the connection to the bastion `jump`, which all hosts behind it share.
 
         The first thread that needs it connects, and the others wait for its result. If it fails, they all raise
@@ -211,13 +211,13 @@ class SshTransport:
         key = _identity(jump)
         with self._lock:
             future = self._bastions.get(key)
-            mine = future is None or (future.done() and not future.result().is_connected)
-            if future is None or mine:
+            must_connect = future is None or (future.done() and not future.result().is_connected)
+            if future is None or must_connect:
                 future = self._bastions[key] = Future()
 
-        if mine:
+        if must_connect:
             try:
-                future.set_result(self._open(jump, judge))
+                future.set_result(self._open(jump, check_key))
             except BaseException as error:
                 with self._lock:
                     del self._bastions[key]
@@ -238,10 +238,10 @@ def _carried(endpoint: SshEndpoint, command: str) -> Carried:
         raise _dropped(endpoint, f"your shell cannot be started: {error.strerror}") from None
 
 
-def _dropped(endpoint: SshEndpoint, words: str) -> TransportError:
+def _dropped(endpoint: SshEndpoint, reason: str) -> TransportError:
     return TransportError(
         "proxy-command",
-        f"the ProxyCommand for {endpoint.address} port {endpoint.port} ended: {words or 'no reason was given'}",
+        f"the ProxyCommand for {endpoint.address} port {endpoint.port} ended: {reason or 'no reason was given'}",
         host=endpoint.host,
         fix="correct it in the OpenSSH client configuration; or set ssh.jump in the inventory, which overrides it",
     )
@@ -350,12 +350,12 @@ class SshConnection:
             session.end_input()
 
             if session.finish() != 0:
-                full = "No space left" in session.errors
+                is_disk_full = "No space left" in session.errors
                 raise TransportError(
-                    "no-space" if full else "shell",
+                    "no-space" if is_disk_full else "shell",
                     f"{path} could not be written: {session.errors.strip() or 'the host gave no reason'}",
                     host=self._host.name,
-                    fix=f"free {size} bytes on the host" if full else None,
+                    fix=f"free {size} bytes on the host" if is_disk_full else None,
                 )
             self.log_out()
 
@@ -408,14 +408,14 @@ class SshConnection:
         try:
             # The reply to this ping shows whether a timeout is the fault of the target or of the host.
             protocol.ping()
-            opened: Channel = protocol.open_channel("direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=timeout)
+            channel: Channel = protocol.open_channel("direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=timeout)
         except ChannelException:
             raise
         except (SSHException, EOFError, OSError) as error:
             if protocol.is_active() and protocol.wire.heard >= began:
                 raise ChannelException(OPEN_FAILED_CONNECT_FAILED, "no answer") from None
             raise ConnectionLost(str(error)) from None
-        return opened
+        return channel
 
     def close(self) -> None:
         self._transport.release(self._connection)
@@ -455,16 +455,16 @@ class SshConnection:
         With `MaxSessions 1`, the server needs a moment to end the previous session. If a program still holds that
         session, only a new connection helps.
         """
-        for patience in PATIENCE:
+        for delay in PATIENCE:
             try:
                 return CommandSession(
                     self._connection.transport, root.command, root.on_output, deadline, is_bulk=is_bulk
                 )
             except SessionRefused:
-                time.sleep(patience)
+                time.sleep(delay)
 
-        spent, self._connection = self._connection, self._log_in()
-        self._transport.release(spent)
+        old_connection, self._connection = self._connection, self._log_in()
+        self._transport.release(old_connection)
         return CommandSession(self._connection.transport, root.command, root.on_output, deadline, is_bulk=is_bulk)
 
     def _failure(self, error: Exception, timeout: float) -> TransportError:
