@@ -1,4 +1,8 @@
-"""The record for something that is wrong with a cluster, or would be after an operation."""
+"""Defines `Problem`, the record of something that is wrong with a cluster, or would be after an operation.
+
+Preflight checks, safety checks, `status` and `doctor` all report their findings as problems. The ids of problems are
+declared in `ids/`, and looked up through `catalogue`.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,8 @@ __all__ = ["Problem", "Severity", "merged"]
 class Problem:
     """What is wrong, where, and what to do about it.
 
-    Code decides by `id`, `hosts`, `apps` and `severity`. The texts are for people, and nothing reads them back.
+    Code may base decisions on `id`, `hosts`, `apps` and `severity`. The texts are only for people, and no code parses
+    them.
     """
 
     id: str
@@ -24,17 +29,17 @@ class Problem:
     """The names of all hosts concerned. Empty if the problem is one of the whole cluster."""
     text: str
     fix: str = ""
-    """The way out that loses nothing. It names a command wherever there is one."""
+    """How to solve the problem without losing anything. It mentions a command wherever there is one."""
     _: KW_ONLY
     title: str = ""
-    """A few words that head the text in `doctor`, which then is the evidence for them."""
+    """A short headline for `doctor`, which then shows `text` as the evidence for it."""
     apps: tuple[str, ...] = ()
     """The ids of the apps, pods and jobs that the text is about."""
     severity: Severity = Severity.ERROR
     may_be_accepted: bool = False
     """Whether `--accept` lets an operation continue despite the problem."""
     symptom_of: str = ""
-    """The id of a problem that explains this one, if the same host has it."""
+    """The id of another problem. If the same host has that one too, it is the cause of this one."""
 
     @property
     def where(self) -> str:

@@ -1,4 +1,8 @@
-"""What `--accept` covers during one operation."""
+"""Tracks which refusals the operator has overridden with `--accept ID` during one operation.
+
+A refusal is a `Problem` that stops an operation, usually because data would be lost. Safety checks ask
+`Accepted.covers` whether they may let a problem pass.
+"""
 
 from __future__ import annotations
 
@@ -12,28 +16,32 @@ from mesosctl.problems import Problem
 class Accepted:
     """The refusals that do not stop an operation.
 
-    An id alone has no effect. Whatever follows from accepting follows from `problems`, the refusals that it matched.
+    An id that matches no refusal has no effect. Code that acts on an acceptance therefore looks at `problems`, the
+    refusals that were actually matched, and not at `ids`.
     """
 
     ids: Collection[str] = ()
-    """As the operator typed them."""
+    """The arguments of `--accept`, as the operator typed them."""
     waived: Collection[str] = ()
-    """The ids of refusals that forbid what the operation is for. They never stop it."""
+    """The ids of refusals that would forbid the very purpose of the operation. They never stop it."""
     command: str = "bootstrap"
-    """The command whose `--accept` a refusal recommends; "" if there is none."""
+    """The command for which a refusal recommends `--accept`, or "" if there is none."""
     problems: list[Problem] = field(default_factory=list)
     """The refusals that `ids` have matched so far. All copies of this object share the list."""
     announced: Collection[Problem] = ()
-    """Those that the plan showed. Their ids cover no other hosts or apps later."""
+    """The accepted refusals that the plan showed. Later on, their ids cover only the hosts and apps that were shown."""
 
     def waiving(self, *ids: str) -> Accepted:
         return replace(self, waived=(*self.waived, *ids))
 
     def as_announced(self) -> Accepted:
+        """Return a copy that treats the refusals matched so far as the ones that the plan showed."""
         return replace(self, announced=tuple(self.problems))
 
     def covers(self, problem: Problem) -> bool:
-        """Return whether the operation may continue despite a problem, and record it if the operator said so."""
+        """Return whether the operation may continue despite a problem. If `--accept` matched it, add it to
+        `problems`.
+        """
         if any(_matches(id, problem) for id in self.ids) and not self._has_spread(problem):
             if problem not in self.problems:
                 self.problems.append(problem)
@@ -46,7 +54,7 @@ class Accepted:
         return [id for id in dict.fromkeys(self.ids) if not any(_matches(id, problem) for problem in self.problems)]
 
     def why_ineffective(self, refusals: Collection[Problem]) -> Iterator[str]:
-        """Explain the typed ids that the operator may have expected to override these refusals."""
+        """Yield a message for each id given to `--accept` that is unknown, or whose refusal cannot be overridden."""
         if not self.ids:
             return
         from mesosctl.problems.catalogue import canonical, is_known
@@ -59,12 +67,14 @@ class Accepted:
                 yield f"--accept {id} has no effect: there is no such id"
 
     def _has_spread(self, problem: Problem) -> bool:
+        """Return whether a problem concerns more hosts or apps than the plan showed for its id."""
         alike = [earlier for earlier in self.announced if earlier.id == problem.id]
         listed = {name for earlier in alike for name in (*earlier.hosts, *earlier.apps)}
         return bool(alike) and not listed.issuperset((*problem.hosts, *problem.apps))
 
 
 def _matches(id: str, problem: Problem) -> bool:
-    from mesosctl.problems.catalogue import accepts  # most runs accept nothing, and start faster without the table
+    # Imported here, because most runs accept nothing, and start faster without the catalogue.
+    from mesosctl.problems.catalogue import accepts
 
     return accepts(id, problem)

@@ -1,4 +1,8 @@
-"""Looks up the declared ids of problems, for `explain` and `--accept`."""
+"""Looks up the ids of problems, for `mesosctl explain ID` and for the option `--accept ID`.
+
+Every problem that mesosctl reports has a stable id, such as `agent-removed`. The modules in `ids/` declare them by
+subject, each with its meaning and advice, and this module collects those declarations.
+"""
 
 from __future__ import annotations
 
@@ -37,17 +41,23 @@ def canonical(id: str) -> str:
 
 
 def is_known(id: str) -> bool:
-    """Whether an id is declared. It may have an argument, as `package-removal:podman` does."""
+    """Return whether an id is declared. It may have an argument, as in `package-removal:podman`."""
     return id.partition(":")[0] in _KNOWN
 
 
 def accepts(id: str, problem: Problem) -> bool:
-    """Whether `--accept ID` overrides a problem. An argument must match too: it says what the operator gives up."""
+    """Return whether `--accept ID` overrides a problem.
+
+    If the problem's id has an argument, that must match too, because it states what the operator gives up.
+    """
     return problem.may_be_accepted and canonical(id) == canonical(problem.id)
 
 
 def explain(id: str) -> list[Declaration]:
-    """Return all declarations of an id, which may be written as messages show it: `[package-removal:podman]`."""
+    """Return all declarations of an id, or raise UsageError if it is unknown.
+
+    The id may be written as messages show it, such as `[package-removal:podman]`.
+    """
     id = id.strip("[]").partition(":")[0].lower()
     if is_known(id):
         return [row for row in DECLARATIONS if id in (*row.ids, *row.aliases)]

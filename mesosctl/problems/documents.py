@@ -1,4 +1,7 @@
-"""A problem in JSON documents. Programs rely on the names of the fields, which differ between the commands."""
+"""Converts a `Problem` to the forms in which commands print it as JSON.
+
+The commands use different field names for the same data. The names must stay, because users' programs rely on them.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,7 @@ from mesosctl.problems import Problem
 
 
 def as_cause(problem: Problem) -> dict[str, object]:
-    """An item of `causes` in `doctor`, or of `disasters` in `status`."""
+    """Return a problem as an item of `causes` in the JSON of `doctor`, or of `disasters` in that of `status`."""
     return {
         "id": problem.id,
         "what": problem.title,
@@ -17,5 +20,5 @@ def as_cause(problem: Problem) -> dict[str, object]:
 
 
 def as_failure(problem: Problem) -> dict[str, object]:
-    """A problem that is listed below its host."""
+    """Return a problem in the form that is listed under its host, and so does not repeat the host's name."""
     return {"cause": problem.id, "message": problem.text, "fix": problem.fix}

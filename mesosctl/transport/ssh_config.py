@@ -1,8 +1,9 @@
-"""The operator's OpenSSH client configuration: the settings of ssh_config(5) for a server.
+"""Reads the operator's OpenSSH client configuration, and returns its settings for a server (see ssh_config(5)).
 
-Configurations with `Host` blocks and simple `Match` blocks are parsed here, because a run has many hosts. For anything
-that depends on more than names (`CanonicalizeHostname`, `Match exec`, `final`, `localnetwork` …), OpenSSH itself is
-asked: `ssh -G HOST` prints the settings of a host, at the cost of a process. That is decided once for a configuration.
+`endpoint.py` uses them to complete the inventory's SSH settings. Configurations with only `Host` blocks and simple
+`Match` blocks are evaluated here, which is fast enough for a run with many hosts. If any line depends on more than
+names (`CanonicalizeHostname`, `Match exec`, `final`, `localnetwork` …), the whole configuration is left to OpenSSH:
+`ssh -G HOST` prints a host's settings, at the cost of one process per host.
 """
 
 from __future__ import annotations
@@ -31,9 +32,9 @@ if TYPE_CHECKING:
     from concurrent.futures import Future
 
 MAX_INCLUDES = 16
-"""Depth at which OpenSSH gives up on files that include each other."""
+"""The depth at which OpenSSH gives up on files that include each other."""
 SECONDS = 60.0
-"""Time limit of `ssh -G`, which queries DNS and runs the commands of `Match exec`."""
+"""The time limit of `ssh -G`, which may query DNS and run the commands of `Match exec`."""
 
 LISTS = frozenset({"identityfile", "certificatefile"})
 """Settings in which each line adds a value. For all others the first line counts."""
@@ -42,11 +43,15 @@ KNOWN_HOSTS = ("userknownhostsfile", "globalknownhostsfile")
 SINGLE = frozenset(
     {"hostname", "user", "port", "identityagent", "proxyjump", "proxycommand", "proxyusefdpass", "hostkeyalias"}
 ).union(KNOWN_HOSTS)
+"""The other settings that mesosctl uses. For each of them, the first line that applies counts."""
 CRITERIA = frozenset({"host", "originalhost", "user", "localuser"})
-"""Conditions of `Match` that are decided here, besides `all`."""
+"""The criteria of `Match` that this module can evaluate, besides `all`."""
 
 OLD_BLOCK = "# BEGIN mesosctl nodes", "# END mesosctl nodes"
-"""Up to 0.5.0, mesosctl named the nodes' key between these lines on a master. That is not the operator's choice."""
+"""The markers of a block that mesosctl, up to 0.5.0, wrote into this configuration on masters.
+
+An IdentityFile in that block is the nodes' key. It is ignored, because the operator did not choose it.
+"""
 
 NO_AGENT = Path(os.devnull)
 """Stands for `IdentityAgent none`."""
@@ -54,7 +59,7 @@ NO_AGENT = Path(os.devnull)
 
 @dataclass(slots=True)
 class Settings:
-    """The configuration for a server, tokens replaced; None or empty if nothing is set."""
+    """The settings for one server, with tokens such as `%h` replaced. A field is None or empty if it is not set."""
 
     hostname: str
     user: str | None = None
@@ -62,7 +67,7 @@ class Settings:
     identity_files: tuple[Path, ...] = ()
     certificate_files: tuple[Path, ...] = ()
     identity_agent: Path | None = None
-    """The agent's socket, or NO_AGENT; None: the one that SSH_AUTH_SOCK names."""
+    """The agent's socket, or NO_AGENT. None means the socket in SSH_AUTH_SOCK."""
     proxy_jump: str | None = None
     proxy_command: str | None = None
     host_key_alias: str | None = None
@@ -70,23 +75,23 @@ class Settings:
 
 
 class Unreadable(Exception):
-    """Something that OpenSSH would refuse as well."""
+    """The configuration has an error, or uses something that mesosctl does not support."""
 
 
 class BadLine(Unreadable):
-    """An unreadable directive, with its file and line."""
+    """An `Unreadable` whose message already includes the file and the line."""
 
 
 @frozen()
 class Condition:
-    """A criterion of a block. The patterns of a `Host` line are called `name`."""
+    """One criterion of a `Host` or `Match` block. For a `Host` line, `criterion` is "name"."""
 
     criterion: str
     patterns: tuple[str, ...]
     negated: bool = False
 
     def holds(self, name: str, values: Mapping[str, list[str]]) -> bool:
-        """Whether the criterion matches a server, given the settings found so far."""
+        """Return whether the criterion matches the server `name`, given the settings found so far."""
         if self.criterion == "name":
             return matches(name, self.patterns)
         subject = {
@@ -100,7 +105,7 @@ class Condition:
 
 @frozen()
 class Line:
-    """A setting, and when it applies."""
+    """One setting in the configuration, with the conditions of the blocks that enclose it."""
 
     conditions: tuple[Condition, ...]
     keyword: str
@@ -109,7 +114,7 @@ class Line:
 
 @dataclass(slots=True)
 class Beyond:
-    """The first line that only OpenSSH itself can evaluate."""
+    """The first line that only OpenSSH itself can evaluate. Its fields are empty if there is no such line."""
 
     where: str = ""
     directive: str = ""
@@ -117,29 +122,30 @@ class Beyond:
 
 @dataclass(slots=True)
 class SshConfiguration:
-    """A configuration with its included files, read once and shared by all threads."""
+    """A configuration with its included files. It is read once, and shared by all threads."""
 
     file: Path
     lines: list[Line] = field(default_factory=list)
     beyond: Beyond = field(default_factory=Beyond)
     beside: str = ""
-    """The first Include whose file is next to the configuration, where OpenSSH does not look."""
+    """The location of the first Include whose file was found only in a folder where OpenSSH would not look, or ""."""
     by_user: bool = False
-    """Some of it depends on who logs in (`Match user`)."""
+    """Whether some settings depend on the user who logs in (`Match user`)."""
     _lock: threading.Lock = field(default_factory=threading.Lock)
     _asked: dict[tuple[str, str | None, int | None], Future[Settings]] = field(default_factory=dict)
+    """The results of `ssh -G`, by name, user and port."""
 
     def __post_init__(self) -> None:
-        """Raises MesosctlError for a configuration that cannot be read."""
+        """Read the configuration, and raise MesosctlError if that fails."""
         try:
             self._read(self.file, (), 0)
         except (OSError, UnicodeDecodeError, Unreadable) as error:
             raise _unreadable(self.file, str(error)) from None
 
     def settings(self, name: str, *, user: str | None = None, port: int | None = None, host: str = "") -> Settings:
-        """The configuration for a server. `user` and `port` are given elsewhere, as to `ssh -l -p`.
+        """Return the settings for the server `name`, or raise MesosctlError.
 
-        `host` is named in errors. Raises MesosctlError.
+        `user` and `port` override the configuration, as `ssh -l` and `ssh -p` do. `host` is the name to use in errors.
         """
         try:
             if not self.beyond.directive:
@@ -149,8 +155,9 @@ class SshConfiguration:
             raise _unreadable(self.file, f"for {name}: {error}") from None
 
     def _asked_once(self, name: str, user: str | None, port: int | None, host: str) -> Settings:
-        """The output of `ssh -G`, which runs once for each server, whatever the number of threads."""
-        from concurrent.futures import Future  # most configurations need neither this nor `subprocess`
+        """Return the settings that `ssh -G` reports. It runs only once for each server, however many threads ask."""
+        # Imported here, because most configurations need neither this module nor `subprocess`.
+        from concurrent.futures import Future
 
         key = (name, user, port)
         with self._lock:
@@ -158,6 +165,7 @@ class SshConfiguration:
             mine = future is None
             if future is None:
                 future = self._asked[key] = Future()
+
         if mine:
             try:
                 future.set_result(self._ask(name, user, port, host))
@@ -166,11 +174,14 @@ class SshConfiguration:
         return future.result()
 
     def _evaluate(self, name: str, user: str | None, port: int | None) -> Settings:
+        """Return a server's settings by going through the parsed lines, without running OpenSSH."""
         values: dict[str, list[str]] = {"user": [user]} if user else {}
         decided: dict[int, bool] = {}
 
         def holds(condition: Condition) -> bool:
-            """Evaluated at the start of the block, so the block's own settings do not count."""
+            """Evaluate a condition only once, at the start of its block, so that the block's own settings do not affect
+            it.
+            """
             if id(condition) not in decided:
                 decided[id(condition)] = condition.holds(name, values)
             return decided[id(condition)]
@@ -183,11 +194,12 @@ class SshConfiguration:
                 if line.keyword == "proxycommand" or (line.keyword == "proxyjump" and line.value.lower() != "none"):
                     values.setdefault("proxyjump", ["none"])  # the first of the two disables the other
                     values.setdefault("proxycommand", ["none"])
+
         hostname = _expand(values.get("hostname", [name])[0], {"h": name}).lower()
         return self._settings(values | {"hostname": [hostname]}, name, port)
 
     def _settings(self, configured: Mapping[str, list[str]], name: str, port: int | None) -> Settings:
-        """The settings as mesosctl needs them. `configured`: the values as the configuration writes them."""
+        """Convert the raw values in `configured` to `Settings`, expanding tokens, variables and `~`."""
 
         def first(keyword: str) -> str | None:
             value = configured.get(keyword, ["none"])[0]
@@ -206,11 +218,14 @@ class SshConfiguration:
 
         known_hosts: list[Path] = []
         for value in (word for keyword in KNOWN_HOSTS for word in _words(first(keyword) or "")):
-            with suppress(Unreadable):  # a token such as %C; the other sources of host keys remain
+            # Skip a file with an unsupported token such as %C. The other sources of host keys still apply.
+            with suppress(Unreadable):
                 known_hosts += paths([value])
+
         command, jump = first("proxycommand"), first("proxyjump")
         if command and first("proxyusefdpass") == "yes":
             raise Unreadable("ProxyUseFdpass is not supported: use a ProxyCommand that carries the connection itself")
+
         agent = _variable(configured.get("identityagent", ["SSH_AUTH_SOCK"])[0])
         return Settings(
             hostname=hostname,
@@ -226,11 +241,11 @@ class SshConfiguration:
         )
 
     def _written(self, keyword: str) -> list[str]:
-        """All values of a setting in the configuration, for any server."""
+        """Return all values that the configuration has for a setting, for any server."""
         return [line.value for line in self.lines if line.keyword == keyword]
 
     def _ask(self, name: str, user: str | None, port: int | None, host: str) -> Settings:
-        """Run `ssh -G`."""
+        """Run `ssh -G`, and return the settings that it prints for a server."""
         import subprocess
 
         program = shutil.which("ssh")
@@ -248,6 +263,7 @@ class SshConfiguration:
                 fix=f"use its full path, because only OpenSSH can evaluate {self.beyond.directive} at "
                 f"{self.beyond.where}",
             )
+
         command = [program, "-F", str(self.file.absolute()), "-T", "-G"]
         if user:
             command += ["-l", user]
@@ -265,14 +281,18 @@ class SshConfiguration:
                 host=host,
                 fix=f"check what {self.beyond.where} asks for, or set ssh.config to another file",
             ) from None
+
         if done.returncode != 0:
             raise self._refused(done.stderr.splitlines(), name, host)
         return self._settings(self._configured(done.stdout, user), name, port)
 
     def _configured(self, printed: str, user: str | None) -> dict[str, list[str]]:
-        """The values that `ssh -G` has printed, without OpenSSH's own defaults for keys, known hosts and the user."""
+        """Return the values that `ssh -G` has printed, without OpenSSH's own defaults for keys, known hosts and the
+        user.
+        """
         configured: dict[str, list[str]] = {}
-        keys = self._written("identityfile")  # it lists its default keys if the configuration names none
+        # OpenSSH prints its default keys if the configuration sets none.
+        keys = self._written("identityfile")
         for keyword, _, value in (line.partition(" ") for line in printed.splitlines()):
             if keyword in KNOWN_HOSTS and not self._written(keyword):
                 continue
@@ -283,7 +303,11 @@ class SshConfiguration:
         return configured
 
     def _refused(self, said: list[str], name: str, host: str) -> MesosctlError:
-        """Why `ssh -G` failed: for all hosts, or for this one."""
+        """Return the error for a failed `ssh -G`.
+
+        If OpenSSH rejects the file itself, the error concerns all hosts. Otherwise it is a TransportError for this
+        host.
+        """
         reasons = [line for line in said if ": terminating, " not in line]
         if len(reasons) < len(said):
             return _unreadable(self.file, f"ssh refuses it: {'; '.join(reasons)}")
@@ -295,9 +319,13 @@ class SshConfiguration:
         )
 
     def _read(self, file: Path, outer: tuple[Condition, ...], depth: int) -> None:
-        """Read a file. Its settings apply only if the block that includes it matches."""
+        """Parse a file and the files that it includes, and append their settings to `lines`.
+
+        `outer` holds the conditions of the block that includes this file. Its settings apply only if those match.
+        """
         if depth > MAX_INCLUDES:
             raise Unreadable(f"{file} is included too deeply")
+
         conditions, is_ours = outer, False
         for number, text in enumerate(file.read_text(encoding="utf-8").splitlines(), 1):
             if text in OLD_BLOCK:
@@ -305,6 +333,7 @@ class SshConfiguration:
             keyword, value = _split(text)
             if not keyword or (is_ours and keyword == "identityfile"):
                 continue
+
             where = f"{file} line {number}"
             try:
                 words = [value] if keyword == "proxycommand" else _words(value)
@@ -325,7 +354,7 @@ class SshConfiguration:
                 raise BadLine(f"{where}: {error}") from None
 
     def _note(self, conditions: tuple[Condition, ...], keyword: str, value: str, words: list[str], where: str) -> None:
-        """Keep a setting if mesosctl uses it. `words` are those of its `value`."""
+        """Keep a setting if mesosctl uses it. `words` is its `value`, split into words."""
         if keyword == "canonicalizehostname" and words[0].lower() not in ("no", "false"):
             self._leave(where, "CanonicalizeHostname")
         elif keyword in KNOWN_HOSTS:
@@ -336,8 +365,10 @@ class SshConfiguration:
             self.lines.append(Line(conditions, keyword, _port(words[0]) if keyword == "port" else words[0]))
 
     def _match(self, text: str, where: str) -> Iterator[Condition]:
+        """Yield the conditions of a `Match` line, stopping at the first criterion that only OpenSSH can evaluate."""
         words = [word for word in re.split(r"[\s=]+", text) if word]
         self.by_user = self.by_user or bool({"user", "!user"} & set(map(str.lower, words)))
+
         while words:
             criterion = words.pop(0).lower()
             name = criterion.removeprefix("!")
@@ -345,16 +376,19 @@ class SshConfiguration:
                 continue
             if name not in CRITERIA:
                 self._leave(where, f"`Match {name}`")
-                return  # OpenSSH evaluates its arguments
+                # The rest of the line is left to OpenSSH.
+                return
+
             if not words:
                 raise Unreadable(f"`Match {name}` has no value")
             patterns = words.pop(0).split(",")
-            if name.endswith("host"):  # host names are compared in lower case here, unlike on `Host` lines
+            # Unlike on `Host` lines, host names are compared in lower case.
+            if name.endswith("host"):
                 patterns = [pattern.lower() for pattern in patterns]
             yield Condition(name, tuple(patterns), negated=criterion.startswith("!"))
 
     def _included(self, patterns: list[str], file: Path, where: str) -> Iterator[Path]:
-        """The files of an Include. Relative paths start at ~/.ssh, or else at the file's own folder."""
+        """Yield the files of an Include. A relative path is looked up in ~/.ssh, and then in the folder of `file`."""
         theirs = Path(_me().pw_dir, ".ssh")
         for pattern in patterns:
             expanded = os.path.expanduser(_environment(pattern))
@@ -366,13 +400,14 @@ class SshConfiguration:
                     break
 
     def _leave(self, where: str, directive: str) -> None:
+        """Record that this line needs `ssh -G`, unless an earlier line already does."""
         if not self.beyond.directive:
             self.beyond = Beyond(where, directive)
 
 
 @functools.cache
 def _me() -> pwd.struct_passwd:
-    """The user who runs mesosctl. The lookup may be slow. Raises Unreadable."""
+    """Return the account that runs mesosctl, or raise Unreadable. It is cached, because the lookup may be slow."""
     try:
         return pwd.getpwuid(os.getuid())
     except KeyError:
@@ -388,13 +423,13 @@ def _unreadable(file: Path, why: str) -> MesosctlError:
 
 
 def _split(line: str) -> tuple[str, str]:
-    """The keyword, in lower case, and the rest of the line; one `=` may separate them."""
+    """Return a line's keyword, in lower case, and the rest of the line. One `=` may separate them."""
     match = re.match(r"""\s*([^\s="#]+)(?:\s*=\s*|\s+|(?=")|$)(.*)""", line)
     return (match[1].lower(), match[2].rstrip()) if match else ("", "")
 
 
 def _words(text: str) -> list[str]:
-    """The arguments of a line up to a comment; quotes keep spaces and `#` in one."""
+    """Return the arguments of a line, up to a comment. Spaces and `#` inside quotes are part of the argument."""
     words: list[str] = []
     rest = text.lstrip()
     while rest and not rest.startswith("#"):
@@ -409,7 +444,7 @@ def _words(text: str) -> list[str]:
 
 
 def _port(text: str) -> str:
-    """A port, which may be the name of a service."""
+    """Return the number of a port, as text. The port may be given as the name of a service."""
     try:
         number = int(text) if text.isdecimal() else socket.getservbyname(text, "tcp")
     except OSError:
@@ -433,7 +468,9 @@ def _expand(text: str, tokens: Mapping[str, str]) -> str:
 
 
 def _environment(text: str) -> str:
-    """Replace `${NAME}`. Returns "" without such a variable, and the setting is ignored."""
+    """Replace each `${NAME}` with that environment variable. If one is not set, return "", so that the setting is
+    ignored.
+    """
     names = re.findall(r"\$\{([^}]*)\}", text)
     if any(name not in os.environ for name in names):
         return ""
@@ -441,6 +478,6 @@ def _environment(text: str) -> str:
 
 
 def _variable(agent: str) -> str:
-    """IdentityAgent with `$NAME` replaced, or "none" without such a variable."""
+    """Return the value of IdentityAgent with a `$NAME` replaced, or "none" if that environment variable is not set."""
     named = agent.startswith("$") and not agent.startswith("${")
     return os.environ.get(agent[1:], "none") if named else agent

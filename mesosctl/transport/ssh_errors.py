@@ -1,4 +1,9 @@
-"""Turns exceptions of Paramiko and of sockets into causes that an operator understands."""
+"""Turns failed SSH connections and logins into TransportErrors that tell the operator the cause and a fix.
+
+`explain_connection_error` handles the exceptions of Paramiko and of sockets. The other public functions handle hosts
+that accept the credentials but then give no shell. They search what the host printed for known reasons, such as an
+expired password.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +18,7 @@ from mesosctl.transport.endpoint import SshEndpoint
 
 USER = r"[\"'`]?([a-z_][\w.-]*)[\"'`]?"
 SHOWN = 300
-"""Characters of a host's message that are shown."""
+"""The most characters of a host's message that are shown."""
 SIGNS: tuple[tuple[str, str, str], ...] = (
     (
         "wrong-user",
@@ -36,11 +41,14 @@ SIGNS: tuple[tuple[str, str, str], ...] = (
         "wait until the host has booted; if this persists, remove /etc/nologin on it as root",
     ),
 )
-"""A cause, the message of a host that refuses a user's login for it, and the fix. The first match counts."""
+"""Known reasons why a host refuses a user. Each has a cause, a pattern for the host's message, and a fix.
+
+The first one that matches is used.
+"""
 
 
 def login_refused(host: Host, *said: str) -> TransportError:
-    """Why there is no shell after a successful login. `said`: what the host printed instead."""
+    """Return the error for a login that succeeded but gave no shell. `output` is what the host printed instead."""
     user, words = host.ssh.user, _one_line(" ".join(said))
     what = f"{user} can log in, but gets no shell"
     return _known_reason(host.name, user, words, what) or TransportError(
@@ -53,7 +61,10 @@ def login_refused(host: Host, *said: str) -> TransportError:
 
 
 def no_program(host: Host, *said: str) -> TransportError:
-    """Why the `sh` that runs a program did not start. With sudo, root's shell has already answered by then."""
+    """Return the error for a program whose `sh` did not start. `output` is what the host printed instead.
+
+    If sudo is used, root's shell has already started by then, so the login is not at fault.
+    """
     if not host.ssh.sudo:
         return login_refused(host, *said)
     words = _one_line(" ".join(said))
@@ -66,7 +77,10 @@ def no_program(host: Host, *said: str) -> TransportError:
 
 
 def host_refused(endpoint: SshEndpoint, said: str) -> TransportError:
-    """Explain a disconnect without a reason: the key was accepted, but the account may not log in."""
+    """Return the error for a server that disconnected during login without giving a reason.
+
+    That happens if the key was accepted, but the account may not log in. `banner` is what the server printed.
+    """
     user, words = endpoint.user, _one_line(said)
     what = f"{endpoint.address} port {endpoint.port} disconnected {user}"
     return _known_reason(endpoint.host, user, words, what) or TransportError(
@@ -79,7 +93,7 @@ def host_refused(endpoint: SshEndpoint, said: str) -> TransportError:
 
 
 def _known_reason(host: str, user: str, said: str, what: str) -> TransportError | None:
-    """The error for a reason that the host has given, if it is known."""
+    """Return the error for a host's message that matches one of `SIGNS`, or None."""
     for cause, sign, fix in SIGNS:
         if match := re.search(sign, said, re.IGNORECASE):
             name = match[1] if cause == "wrong-user" else ""
@@ -90,13 +104,18 @@ def _known_reason(host: str, user: str, said: str, what: str) -> TransportError 
 
 
 def _one_line(said: str) -> str:
-    """Several lines as one. Of a long text, the end is kept, because it often begins with a company's greeting."""
+    """Join a text into one line. Of a long text only the end is kept, because it often begins with a company's
+    banner.
+    """
     line = " ".join(said.split())
     return line if len(line) <= SHOWN else f"… {line[-SHOWN:]}"
 
 
 def explain(error: Exception, endpoint: SshEndpoint, *, silent: bool) -> TransportError:
-    """The reason why a connection failed. `silent`: the peer was silent for longer than a login may take."""
+    """Return the TransportError for an exception that occurred while a connection was being opened.
+
+    `silent` tells whether the server sent nothing for longer than a login may take.
+    """
     where = f"{endpoint.address} port {endpoint.port}"
 
     def cause(name: str, what: str, fix: str) -> TransportError:
@@ -136,7 +155,10 @@ def _both_offers(mismatch: Mismatch) -> str:
 
 
 def _lines(error: NoCommonAlgorithm) -> str:
-    """Whole lines, because sshd reads only the first line of each directive."""
+    """Return advice with the lines for sshd_config that add an algorithm which mesosctl supports.
+
+    Each line repeats the server's current algorithms, because sshd reads only the first line of each directive.
+    """
     lines = [f"`{mismatch.keyword} {','.join([*mismatch.server, mismatch.advised])}`" for mismatch in error.mismatches]
     keys = any(mismatch.keyword == "HostKeyAlgorithms" for mismatch in error.mismatches)
     return (
@@ -145,10 +167,11 @@ def _lines(error: NoCommonAlgorithm) -> str:
 
 
 def _forwarding(error: ChannelException, endpoint: SshEndpoint) -> TransportError:
-    """The bastion could not forward the connection, or refused to."""
+    """Return the error for a bastion that could not forward the connection, or refused to."""
     assert endpoint.jump is not None
     reason = str(error.text)
     bastion = endpoint.jump.name
+
     cause, fix = "unreachable", "is sshd running there, and does the bastion reach that address?"
     if "refused" in reason.lower():
         cause, fix = "refused", "start sshd on the host, or correct ssh.port in the inventory"
@@ -156,6 +179,7 @@ def _forwarding(error: ChannelException, endpoint: SshEndpoint) -> TransportErro
         cause = "unresolvable"
     elif error.code == 1:  # SSH_OPEN_ADMINISTRATIVELY_PROHIBITED, RFC 4254 5.1
         fix = f"allow forwarding (AllowTcpForwarding) on {bastion}"
+
     return TransportError(
         cause,
         f"the bastion {bastion} cannot connect to {endpoint.address} port {endpoint.port} ({reason})",

@@ -1,12 +1,13 @@
-"""Becomes root on a host, to run a program or to write a file.
+"""Becomes root in an SSH session, through sudo if necessary, in order to run a script or write a file.
 
-The login shell may be any (tcsh and fish parse quotes and line ends differently), or none (a forced command, a shell
-that only prints a message). So it gets one plain command that starts `sh`, and everything that is printed before the
-program reports its start is the host's answer, not the program's.
+The user's login shell is unknown. It may be tcsh or fish, which parse quotes and line ends differently, or no real
+shell at all, as with a forced command. So it is given one plain command that starts `sh`. The script first prints a
+random marker line, and anything before that marker is treated as a message from the host.
 
-A sudo password that is sent in advance on standard input would leak: with NOPASSWD the shell would execute it, and
-after a wrong one the program's lines would become further guesses. So sudo gets a random prompt, the password is sent
-only on that prompt and only once, and the program only after root's shell has reported its start.
+The sudo password must not be sent in advance on standard input. With NOPASSWD, the shell would execute it as a command.
+After a wrong password, sudo would take the program's lines as further guesses. So sudo is given a random prompt, and
+the password is sent only once, in reply to that prompt. The program is sent only after root's shell has printed its
+marker.
 """
 
 from __future__ import annotations
@@ -28,16 +29,19 @@ from mesosctl.transport.ssh_errors import login_refused
 LIMIT = 60.0
 """Seconds that sudo may take to prompt or to answer."""
 KEPT = 4096
-"""Bytes kept of what a host prints before there is a shell."""
+"""The most bytes that are kept of what a host prints before the marker line."""
 NOT_PERMITTED = re.compile(r"not in the sudoers|not allowed to|may not run")
-"""What sudo says after it has accepted the password of a user who lacks the right."""
+"""Matches what sudo prints after it has accepted the password of a user who may not use it."""
 GIVE_PASSWORD = "set ssh.sudo_password (env:NAME or file:PATH), type it on a terminal (-K), or allow sudo with NOPASSWD"
 PLAIN = re.compile(r"[\w ./-]*", re.ASCII)
-"""A command that every shell parses in the same way."""
+"""Matches a command that every shell parses in the same way."""
 
 
 class Greeting:
-    """Drops a host's output up to a random marker line, and passes on the rest."""
+    """Holds back a host's output until a random marker line arrives, and passes on everything after it.
+
+    This separates a script's output from whatever the login prints before the script starts.
+    """
 
     def __init__(self, on_output: Callable[[bytes], None]) -> None:
         self._on_output = on_output
@@ -49,7 +53,9 @@ class Greeting:
 
     @property
     def command(self) -> str:
-        """The command for sh that prints the line."""
+        """The sh command that prints the marker line. Its quotes keep an echo of the command from looking like the
+        marker.
+        """
         return f"echo {self._nonce.decode()}-'begin'"
 
     @property
@@ -71,18 +77,24 @@ class Greeting:
 
 
 class Root:
-    """Makes a session root's: the command to run, and the dialogue that follows."""
+    """Starts a script as root in an SSH session.
+
+    The caller opens the session with this object's `command` and `on_output`, and then calls `enter` to answer sudo.
+    """
 
     def __init__(self, host: Host, script: str, on_output: Callable[[bytes], None]) -> None:
-        """`script` is run by root's sh, and `on_output` gets its output."""
+        """Prepare the command in which root's sh runs `script`. `on_output` is called with the script's output."""
         self._host = host
         self._prompt = f"{secrets.token_hex(8)}-pw"
         self._answered = 0
         self._time_left = 0.0
-        """Of the session. The time that the operator takes to type does not count."""
+        """The seconds that remain until the session's deadline. The time that the operator takes to type does not
+        count.
+        """
         self._root = Greeting(on_output)
         self._shell = Greeting(self._root.feed)
-        """The login shell's marker, which comes before sudo."""
+        """Waits for the marker that the login shell prints before it starts sudo."""
+
         self.on_output = on_output
         if host.ssh.sudo:
             self.on_output = self._shell.feed
@@ -91,7 +103,9 @@ class Root:
         self.command = for_any_shell(script)
 
     def enter(self, session: CommandSession, prompts: Prompts, is_interrupted: IsInterrupted) -> None:
-        """Answer sudo, and wait for root's shell. Raises TransportError."""
+        """Answer sudo's password prompt, if there is one, and wait for root's shell. Raise TransportError on
+        failure.
+        """
         if not self._host.ssh.sudo:
             return
         self._time_left = session.deadline - time.monotonic()
@@ -102,15 +116,19 @@ class Root:
         session.resume(time.monotonic() + self._time_left)
 
     def _asks(self, session: CommandSession, password: str = "") -> bool:
-        """Send the password if there is one, and wait. Returns True at sudo's next prompt, and False once root's shell
-        has started or sudo has ended."""
+        """Send `password`, if one is given, and wait for sudo's reaction.
+
+        Return True if sudo prompts for a password, and False once root's shell has started or sudo has exited.
+        """
         started = time.monotonic()
         session.deadline = started + min(self._time_left, LIMIT)
         session.excuse_silence()
+
         try:
             if password:
                 self._answered += 1
                 session.send(password.encode() + b"\n")
+
             while not self._root.over:
                 if session.errors.count(self._prompt) > self._answered:
                     return True
@@ -119,6 +137,7 @@ class Root:
                     break
             return False
         except DeadlineExceeded:
+            # If the session's own deadline has passed, this is an ordinary timeout and not the fault of sudo.
             if self._time_left <= LIMIT:
                 raise
             raise self._refused(session, "sudo did not finish") from None
@@ -126,6 +145,9 @@ class Root:
             self._time_left -= time.monotonic() - started
 
     def _accepts(self, session: CommandSession, password: str) -> bool:
+        """Send a password, and return whether sudo accepted it. Raise TransportError if sudo exits for another
+        reason.
+        """
         if self._asks(session, password):
             return False
         if self._root.over or NOT_PERMITTED.search(session.errors):
@@ -133,7 +155,11 @@ class Root:
         raise self._refused(session, "sudo refused")
 
     def _answer(self, session: CommandSession, prompts: Prompts, is_interrupted: IsInterrupted) -> None:
-        """Give sudo its password. It waits while the operator types: PAM counts an abandoned prompt as a failure."""
+        """Give sudo the inventory's password, or else one that the operator types. Raise TransportError if none works.
+
+        The login password is tried before the operator is asked. sudo is kept waiting while the operator types, because
+        PAM counts an abandoned prompt as a failed login.
+        """
         name, ssh = self._host.name, self._host.ssh
         if password := value_of(ssh.sudo_password):
             if self._accepts(session, password):
@@ -144,6 +170,7 @@ class Root:
                 host=name,
                 fix="correct the secret that ssh.sudo_password refers to",
             )
+
         reply = prompts.answer(
             Question(Purpose.SUDO, (ssh.user, ssh.password)),
             name,
@@ -154,6 +181,7 @@ class Root:
         )
         if is_interrupted():
             raise ConnectionLost("interrupted")
+
         match reply:
             case Reply.ACCEPTED:
                 return
@@ -167,6 +195,9 @@ class Root:
         raise TransportError("sudo-password", what, host=name, fix=GIVE_PASSWORD)
 
     def _refused(self, session: CommandSession, what: str) -> TransportError:
+        """Return the error for a session in which root's shell did not start, because either the login or sudo
+        failed.
+        """
         errors = session.errors.replace(self._prompt, "").strip()
         if not self._shell.over:
             return login_refused(self._host, self._shell.words, errors)
@@ -179,7 +210,10 @@ class Root:
 
 
 def for_any_shell(script: str) -> str:
-    """A command line that makes sh run a script, whatever shell parses the line."""
+    """Return a command line that makes sh run a script, whichever shell parses that line.
+
+    Special characters are written as octal escapes, which `printf` decodes on the host.
+    """
     if PLAIN.fullmatch(script):
         return script
     coded = re.sub(r"[^\w ./-]", lambda match: "".join(f"\\0{byte:03o}" for byte in match[0].encode()), script)
@@ -200,7 +234,9 @@ mv -f "$new" {path} && trap - EXIT
 
 
 def put_script(path: str, size: int) -> str:
-    """A script that writes `size` bytes of standard input to `path`: completely, with mode 0600, by rename; or not
-    at all."""
+    """Return a script that writes `size` bytes of its standard input to `path`, with mode 0600.
+
+    It writes a temporary file and renames it, so the file appears either complete or not at all.
+    """
     temporary = f"{path}.{secrets.token_hex(4)}"
     return PUT.format(size=size, path=shlex.quote(path), temporary=shlex.quote(temporary))

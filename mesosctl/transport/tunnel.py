@@ -1,4 +1,9 @@
-"""TCP connections that begin on a host of the cluster, and reach the control machine through SSH."""
+"""Opens TCP connections from the control machine to a cluster's services through SSH tunnels.
+
+`route.py` uses a `Forwarder` for services that cannot be reached directly. The "target" is the host on which the
+service runs. The "carrier" is the host to which mesosctl logs in, and which makes the TCP connection. Normally the
+target is its own carrier. A "substitute" is a master or Marathon host that carries the connection if the target cannot.
+"""
 
 from __future__ import annotations
 
@@ -19,21 +24,21 @@ from mesosctl.transport.session import ConnectionLost
 from mesosctl.transport.ssh import BastionError, SshConnection, SshTransport
 
 FORWARDED = 65536
-"""Bytes that are transferred at once between a channel and its socket."""
+"""The most bytes that are copied at once between a channel and its socket."""
 SUBSTITUTES = 3
 """How many other hosts are tried if a target cannot carry its own connection."""
 HOST_IS_DOWN = ("unresolvable", "unreachable", "refused", "timeout", "proxy-command")
-"""The causes after which a login to another host is worth trying."""
+"""The causes that mean that a host is down. Only after one of these is a login to another host worth trying."""
 
 
 class Forwarder:
-    """Opens each connection from the target itself, which no firewall is in the way of, or else from a server.
+    """Opens tunnels, and keeps the SSH connections that carry them. All threads share one instance.
 
-    Shared by all threads.
+    The target is preferred as the carrier, because no firewall stands between a host and itself.
     """
 
     def __init__(self, cluster: DeclaredCluster, *, may_ask: bool = True) -> None:
-        """`may_ask`: whether a login may ask for a password or a passphrase."""
+        """Prepare to open tunnels. `may_ask` allows logins to prompt for a password or a passphrase."""
         self._cluster = cluster
         self._endpoints = Endpoints(cluster)
         self._transport = SshTransport(cluster)
@@ -45,9 +50,9 @@ class Forwarder:
         """Why hosts could not carry a connection when they were last tried."""
 
     def dial(self, host: str, port: int) -> socket.socket:
-        """A connection to a port of a host, given by name or address.
+        """Return a socket that is connected to a port of a host, which is given by name or address.
 
-        Raises NoTunnel if SSH is the obstacle, and another TransportError if the target is.
+        Raise NoTunnel if no carrier works, and another TransportError if the target does not accept the connection.
         """
         target = member(self._cluster, host)
         address = target.address if target else host
@@ -67,7 +72,10 @@ class Forwarder:
         raise failures[0]
 
     def dial_from(self, carrier: Host, address: str, port: int) -> socket.socket:
-        """A connection that begins on this host. Raises as `dial` does."""
+        """Return a socket for a connection that `carrier` makes to an address and port.
+
+        Raise NoTunnel, and remember it, if the carrier fails. Raise another TransportError if the target refuses.
+        """
         self._failures.pop(carrier.name, None)
         try:
             return _socket(self._channel(carrier, address, port))
@@ -80,7 +88,8 @@ class Forwarder:
         except ConnectionLost as error:
             failure = NoTunnel("unreachable", f"the connection was lost ({error})", host=carrier.name)
         except TransportError as error:
-            # Clients take a lost connection for a request that may have arrived, but nothing has been sent yet.
+            # Clients assume after `connection-lost` that their request may have arrived. Here nothing has been sent
+            # yet.
             cause = "unreachable" if error.cause == "connection-lost" else error.cause
             failure = NoTunnel(cause, error.what, host=carrier.name, fix=error.fix)
             failure.is_bastions = isinstance(error, BastionError)
@@ -91,7 +100,7 @@ class Forwarder:
         raise failure
 
     def connection(self, host: Host) -> SshConnection:
-        """Raises TransportError."""
+        """Return the SSH connection to a host, logging in on first use. Raise TransportError if that fails."""
         with self._logging_in[host.name]:
             if host.name not in self._connections:
                 self._connections[host.name] = self._transport.connect(host)
@@ -101,11 +110,12 @@ class Forwarder:
         self._transport.close()
 
     def _carriers(self, target: Host | None, address: str) -> list[Host]:
-        """The hosts that may carry a connection, the most promising first."""
+        """Return the hosts that may carry a connection, the most promising first."""
         # Firewalls admit Marathon's hosts and the masters to the most ports.
         servers = (*self._cluster.with_role(Role.MARATHON), *self._cluster.with_role(Role.MASTER))
         servers = servers or self._cluster.hosts
-        if is_loopback(address):  # on any other host, it means another machine
+        # On any other host, a loopback address would lead to the wrong machine.
+        if is_loopback(address):
             return [target or servers[0]]
 
         others = {host.name: host for host in servers if host is not target}.values()
@@ -116,9 +126,14 @@ class Forwarder:
     def _after_substitute(
         self, target: Host, port: int, refusal: TransportError, failures: list[NoTunnel]
     ) -> socket.socket:
-        """A substitute could not connect. That proves little, because a firewall may keep it out."""
+        """Handle a substitute's failure to connect, by trying the target as the carrier unless this call already has.
+
+        The substitute's `refusal` proves little, because a firewall may block it. So that error is raised only if the
+        target seems to be down. Otherwise the target's own failure is raised.
+        """
         own_failure = next((failure for failure in failures if failure.host == target.name), None)
-        if own_failure is None:  # it has failed earlier, and may be back
+        # The target was skipped because it had failed in an earlier call. It may be back by now.
+        if own_failure is None:
             try:
                 return self.dial_from(target, target.address, port)
             except NoTunnel as failure:
@@ -128,7 +143,11 @@ class Forwarder:
         raise refusal if is_down else own_failure
 
     def _is_worth_trying(self, carrier: Host, failures: list[NoTunnel]) -> bool:
-        """After these failures of other hosts. Each useless login takes time, or counts towards a ban."""
+        """Return whether to try another carrier after these failures.
+
+        A useless login takes time, or counts towards a ban. So a new login is made only if the other carriers were
+        simply down, and if this one is not behind a bastion that has failed.
+        """
         if carrier.name in self._connections:
             return True
         if any(failure.cause not in HOST_IS_DOWN for failure in failures):
@@ -141,7 +160,7 @@ class Forwarder:
         return (bastion.address, bastion.port) if bastion else None
 
     def _channel(self, carrier: Host, address: str, port: int) -> Channel:
-        """Replaces a connection that has ended since its last use, as after a reboot."""
+        """Open a forwarding channel on a carrier. Log in again if its connection has ended, as after a reboot."""
         if kept := self._connections.get(carrier.name):
             try:
                 return kept.channel(address, port)
@@ -157,7 +176,7 @@ class Forwarder:
 
 
 def _socket(channel: Channel) -> socket.socket:
-    """A socket connected to the channel. Closing it closes the channel."""
+    """Return a socket whose data two threads copy to and from the channel. Closing the socket closes the channel."""
     ours, theirs = socket.socketpair()
 
     def outwards() -> None:

@@ -1,7 +1,8 @@
-"""The ids of problems. Each module declares those of one subject in `IDS`, and `catalogue` collects them.
+"""Declares the ids of the problems that mesosctl reports, each with its meaning and advice.
 
-An id never changes, because scripts pass it to `--accept` and read it in JSON documents. The texts are Markdown, with
-links relative to docs/reference/checks.md, whose tables are generated from them.
+Every module here has a tuple `IDS` for one subject, and `catalogue` collects them for `mesosctl explain`. An id never
+changes, because scripts pass it to `--accept` and read it in JSON output. The texts are Markdown. The tables in
+docs/reference/checks.md are generated from them, so links are relative to that page.
 """
 
 from __future__ import annotations
@@ -24,14 +25,14 @@ class IdKind(Enum):
 
 @frozen()
 class Declaration:
-    """One id, or a few that share an explanation."""
+    """The explanation of one id, or of a few ids that share it."""
 
     kind: IdKind
     ids: tuple[str, ...]
     meaning: str
     advice: str
     aliases: tuple[str, ...]
-    """Other ids for the same problem: a former one, or that of the preflight check which also finds it."""
+    """Other ids for the same problem: a former id, or the id of a preflight check that also finds it."""
     method: str
     """How a preflight check works."""
 

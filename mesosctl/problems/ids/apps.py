@@ -1,4 +1,8 @@
-"""The ids of problems with apps, pods, jobs and their volumes."""
+"""Declares the ids of problems with apps, pods, jobs and their volumes.
+
+`mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm. A `MISTAKE`
+is a probable error in a valid definition. A `CAUSE` is something that `mesosctl doctor` finds in a running cluster.
+"""
 
 from mesosctl.problems.ids import IdKind, declare
 

@@ -1,4 +1,7 @@
-"""The ids of failures to connect to a host and to become root there."""
+"""Declares the ids of failures to connect to a host over SSH and to become root there.
+
+They are values of `TransportError.cause`. `mesosctl explain ID` and the manual show these texts.
+"""
 
 from mesosctl.problems.ids import IdKind, declare
 

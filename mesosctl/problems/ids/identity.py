@@ -1,4 +1,8 @@
-"""The ids of problems with a cluster's identity, secrets and certificates."""
+"""Declares the ids of problems with a cluster's identity (its name and members), its secrets and its certificates.
+
+`mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm, and a `CAUSE`
+is something that `mesosctl doctor` finds in a running cluster.
+"""
 
 from mesosctl.problems.ids import IdKind, declare
 

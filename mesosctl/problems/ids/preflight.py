@@ -1,4 +1,8 @@
-"""The ids of the preflight checks, in the order in which `check` reports them."""
+"""Declares the ids of the preflight checks, in the order in which `mesosctl check` reports them.
+
+`mesosctl explain ID` and the manual show these texts. Each `meaning` states what is true if the check passes, and
+`method` tells how the check finds out.
+"""
 
 from mesosctl.problems.ids import IdKind, declare
 

@@ -1,4 +1,8 @@
-"""The ids of refusals to remove, patch or recover hosts, and to restore backups."""
+"""Declares the ids with which mesosctl refuses to remove, patch, upgrade or recover hosts, or to restore a backup.
+
+A refusal stops an operation before it does harm. The operator can override some of them with `--accept ID`. `mesosctl
+explain ID` and the manual show these texts.
+"""
 
 from mesosctl.problems.ids import IdKind, declare
 

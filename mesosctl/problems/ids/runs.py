@@ -1,4 +1,7 @@
-"""The ids of failures for which a host leaves a run."""
+"""Declares the ids of the failures that can occur on one host while a command works on it.
+
+After such a failure, the host takes no further part in that run. `mesosctl explain ID` and the manual show these texts.
+"""
 
 from mesosctl.problems.ids import IdKind, declare
 
