@@ -59,18 +59,18 @@ class Accepted:
             return
         from mesosctl.problems.catalogue import canonical, is_known
 
-        final = {canonical(refusal.id) for refusal in refusals if not refusal.may_be_accepted}
+        unacceptable_ids = {canonical(refusal.id) for refusal in refusals if not refusal.may_be_accepted}
         for id in self.unmatched:
-            if canonical(id) in final:
+            if canonical(id) in unacceptable_ids:
                 yield f"--accept {id} has no effect: this refusal cannot be overridden"
             elif not is_known(id):
                 yield f"--accept {id} has no effect: there is no such id"
 
     def _has_spread(self, problem: Problem) -> bool:
         """Return whether a problem concerns more hosts or apps than the plan showed for its id."""
-        alike = [earlier for earlier in self.announced if earlier.id == problem.id]
-        listed = {name for earlier in alike for name in (*earlier.hosts, *earlier.apps)}
-        return bool(alike) and not listed.issuperset((*problem.hosts, *problem.apps))
+        announced = [earlier for earlier in self.announced if earlier.id == problem.id]
+        announced_names = {name for earlier in announced for name in (*earlier.hosts, *earlier.apps)}
+        return bool(announced) and not announced_names.issuperset((*problem.hosts, *problem.apps))
 
 
 def _matches(id: str, problem: Problem) -> bool:

@@ -27,9 +27,8 @@ from mesosctl.problems.ids import (
 )
 
 _SUBJECTS = (preflight, identity, hosts, zookeeper, masters, agents, services, apps, recovery, connections, runs)
-DECLARATIONS: tuple[Declaration, ...] = tuple(
-    row for kind in IdKind for subject in _SUBJECTS for row in subject.IDS if row.kind is kind
-)
+_BY_SUBJECT = [declaration for subject in _SUBJECTS for declaration in subject.IDS]
+DECLARATIONS: tuple[Declaration, ...] = tuple(row for kind in IdKind for row in _BY_SUBJECT if row.kind is kind)
 """In the order of the manual: by kind, and then by subject."""
 _CANONICAL = {alias: row.ids[0] for row in DECLARATIONS for alias in row.aliases}
 _KNOWN = {id for row in DECLARATIONS for id in (*row.ids, *row.aliases)}

@@ -162,11 +162,11 @@ class SshConfiguration:
         key = (name, user, port)
         with self._lock:
             future = self._asked.get(key)
-            mine = future is None
+            is_first_caller = future is None
             if future is None:
                 future = self._asked[key] = Future()
 
-        if mine:
+        if is_first_caller:
             try:
                 future.set_result(self._ask(name, user, port, host))
             except BaseException as error:
@@ -176,23 +176,25 @@ class SshConfiguration:
     def _evaluate(self, name: str, user: str | None, port: int | None) -> Settings:
         """Return a server's settings by going through the parsed lines, without running OpenSSH."""
         values: dict[str, list[str]] = {"user": [user]} if user else {}
-        decided: dict[int, bool] = {}
+        results: dict[int, bool] = {}
 
         def holds(condition: Condition) -> bool:
             """Evaluate a condition only once, at the start of its block, so that the block's own settings do not affect
             it.
             """
-            if id(condition) not in decided:
-                decided[id(condition)] = condition.holds(name, values)
-            return decided[id(condition)]
+            if id(condition) not in results:
+                results[id(condition)] = condition.holds(name, values)
+            return results[id(condition)]
 
         for line in self.lines:
             if line.keyword in values and line.keyword not in LISTS:
                 continue
             if all(map(holds, line.conditions)):
                 values.setdefault(line.keyword, []).append(line.value)
-                if line.keyword == "proxycommand" or (line.keyword == "proxyjump" and line.value.lower() != "none"):
-                    values.setdefault("proxyjump", ["none"])  # the first of the two disables the other
+                is_jump = line.keyword == "proxyjump" and line.value.lower() != "none"
+                if line.keyword == "proxycommand" or is_jump:
+                    # Whichever of the two comes first disables the other.
+                    values.setdefault("proxyjump", ["none"])
                     values.setdefault("proxycommand", ["none"])
 
         hostname = _expand(values.get("hostname", [name])[0], {"h": name}).lower()
@@ -205,16 +207,23 @@ class SshConfiguration:
             value = configured.get(keyword, ["none"])[0]
             return None if value.lower() == "none" else value
 
-        me = _me()
+        local_user = _me()
         hostname, user = configured["hostname"][0], configured["user"][0] if "user" in configured else None
-        number = port or int(configured.get("port", ["0"])[0]) or None
-        tokens = {"h": hostname, "n": name, "p": str(number or Ssh().port), "r": user or Ssh().user}
-        local = {"d": me.pw_dir, "u": me.pw_name, "i": str(me.pw_uid), "k": first("hostkeyalias") or name}
-        local |= {"L": socket.gethostname().partition(".")[0], "l": socket.gethostname()}
+        port_number = port or int(configured.get("port", ["0"])[0]) or None
+        tokens = {"h": hostname, "n": name, "p": str(port_number or Ssh().port), "r": user or Ssh().user}
+        local_tokens = {
+            "d": local_user.pw_dir,
+            "u": local_user.pw_name,
+            "i": str(local_user.pw_uid),
+            "k": first("hostkeyalias") or name,
+        }
+        local_tokens |= {"L": socket.gethostname().partition(".")[0], "l": socket.gethostname()}
 
         def paths(values: Iterable[str]) -> tuple[Path, ...]:
             texts = [_environment(value) for value in values if value.lower() != "none"]
-            return tuple(dict.fromkeys(Path(_expand(text, tokens | local)).expanduser() for text in texts if text))
+            return tuple(
+                dict.fromkeys(Path(_expand(text, tokens | local_tokens)).expanduser() for text in texts if text)
+            )
 
         known_hosts: list[Path] = []
         for value in (word for keyword in KNOWN_HOSTS for word in _words(first(keyword) or "")):
@@ -230,7 +239,7 @@ class SshConfiguration:
         return Settings(
             hostname=hostname,
             user=user,
-            port=number,
+            port=port_number,
             identity_files=paths(configured.get("identityfile", ())),
             certificate_files=paths(configured.get("certificatefile", ())),
             identity_agent=None if agent == "SSH_AUTH_SOCK" else next(iter(paths([agent])), NO_AGENT),
@@ -271,7 +280,7 @@ class SshConfiguration:
             command += ["-p", str(port)]
         command += ["--", name]
         try:
-            done = subprocess.run(
+            result = subprocess.run(
                 command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", timeout=SECONDS
             )
         except subprocess.TimeoutExpired:
@@ -282,34 +291,38 @@ class SshConfiguration:
                 fix=f"check what {self.beyond.where} asks for, or set ssh.config to another file",
             ) from None
 
-        if done.returncode != 0:
-            raise self._refused(done.stderr.splitlines(), name, host)
-        return self._settings(self._configured(done.stdout, user), name, port)
+        if result.returncode != 0:
+            raise self._refused(result.stderr.splitlines(), name, host)
+        return self._settings(self._configured(result.stdout, user), name, port)
 
-    def _configured(self, printed: str, user: str | None) -> dict[str, list[str]]:
+    def _configured(self, output: str, user: str | None) -> dict[str, list[str]]:
         """Return the values that `ssh -G` has printed, without OpenSSH's own defaults for keys, known hosts and the
         user.
         """
         configured: dict[str, list[str]] = {}
         # OpenSSH prints its default keys if the configuration sets none.
-        keys = self._written("identityfile")
-        for keyword, _, value in (line.partition(" ") for line in printed.splitlines()):
+        configured_keys = self._written("identityfile")
+        for keyword, _, value in (line.partition(" ") for line in output.splitlines()):
             if keyword in KNOWN_HOSTS and not self._written(keyword):
                 continue
-            if keyword in SINGLE | LISTS and (keyword != "identityfile" or value in keys):
+            is_default_key = keyword == "identityfile" and value not in configured_keys
+            if keyword in SINGLE | LISTS and not is_default_key:
                 configured.setdefault(keyword, []).append(value)
-        if not user and configured["user"] == [_me().pw_name] and configured["user"][0] not in self._written("user"):
-            del configured["user"]  # the user who runs this, because the configuration names none
+
+        # OpenSSH prints the local user if the configuration sets none.
+        is_local_user = not user and configured["user"] == [_me().pw_name]
+        if is_local_user and configured["user"][0] not in self._written("user"):
+            del configured["user"]
         return configured
 
-    def _refused(self, said: list[str], name: str, host: str) -> MesosctlError:
+    def _refused(self, error_lines: list[str], name: str, host: str) -> MesosctlError:
         """Return the error for a failed `ssh -G`.
 
         If OpenSSH rejects the file itself, the error concerns all hosts. Otherwise it is a TransportError for this
         host.
         """
-        reasons = [line for line in said if ": terminating, " not in line]
-        if len(reasons) < len(said):
+        reasons = [line for line in error_lines if ": terminating, " not in line]
+        if len(reasons) < len(error_lines):
             return _unreadable(self.file, f"ssh refuses it: {'; '.join(reasons)}")
         return TransportError(
             "ssh-config",
@@ -326,12 +339,12 @@ class SshConfiguration:
         if depth > MAX_INCLUDES:
             raise Unreadable(f"{file} is included too deeply")
 
-        conditions, is_ours = outer, False
+        conditions, in_old_block = outer, False
         for number, text in enumerate(file.read_text(encoding="utf-8").splitlines(), 1):
             if text in OLD_BLOCK:
-                is_ours = text == OLD_BLOCK[0]
+                in_old_block = text == OLD_BLOCK[0]
             keyword, value = _split(text)
-            if not keyword or (is_ours and keyword == "identityfile"):
+            if not keyword or (in_old_block and keyword == "identityfile"):
                 continue
 
             where = f"{file} line {number}"
@@ -389,12 +402,12 @@ class SshConfiguration:
 
     def _included(self, patterns: list[str], file: Path, where: str) -> Iterator[Path]:
         """Yield the files of an Include. A relative path is looked up in ~/.ssh, and then in the folder of `file`."""
-        theirs = Path(_me().pw_dir, ".ssh")
+        openssh_folder = Path(_me().pw_dir, ".ssh")
         for pattern in patterns:
             expanded = os.path.expanduser(_environment(pattern))
             for folder in (Path("~/.ssh").expanduser(), file.parent):
                 if names := sorted(glob.glob(os.path.join(folder, expanded))):
-                    if not os.path.isabs(expanded) and folder != theirs:
+                    if not os.path.isabs(expanded) and folder != openssh_folder:
                         self.beside = self.beside or where
                     yield from map(Path, names)
                     break
@@ -479,5 +492,5 @@ def _environment(text: str) -> str:
 
 def _variable(agent: str) -> str:
     """Return the value of IdentityAgent with a `$NAME` replaced, or "none" if that environment variable is not set."""
-    named = agent.startswith("$") and not agent.startswith("${")
-    return os.environ.get(agent[1:], "none") if named else agent
+    is_variable = agent.startswith("$") and not agent.startswith("${")
+    return os.environ.get(agent[1:], "none") if is_variable else agent

@@ -47,67 +47,70 @@ The first one that matches is used.
 """
 
 
-def login_refused(host: Host, *said: str) -> TransportError:
+def login_refused(host: Host, *output: str) -> TransportError:
     """Return the error for a login that succeeded but gave no shell. `output` is what the host printed instead."""
-    user, words = host.ssh.user, _one_line(" ".join(said))
+    user, message = host.ssh.user, _one_line(" ".join(output))
     what = f"{user} can log in, but gets no shell"
-    return _known_reason(host.name, user, words, what) or TransportError(
+    return _known_reason(host.name, user, message, what) or TransportError(
         "no-shell",
-        f"{what}; the host says" + (f": {words}" if words else " nothing"),
+        f"{what}; the host says" + (f": {message}" if message else " nothing"),
         host=host.name,
         fix="set ssh.user to a user with a login shell (with ssh.sudo: true unless that is root); a forced command in "
         f"authorized_keys or sshd_config, or a shell such as nologin, denies {user}",
     )
 
 
-def no_program(host: Host, *said: str) -> TransportError:
+def no_program(host: Host, *output: str) -> TransportError:
     """Return the error for a program whose `sh` did not start. `output` is what the host printed instead.
 
     If sudo is used, root's shell has already started by then, so the login is not at fault.
     """
     if not host.ssh.sudo:
-        return login_refused(host, *said)
-    words = _one_line(" ".join(said))
+        return login_refused(host, *output)
+    message = _one_line(" ".join(output))
     return TransportError(
         "sudo-refused",
-        "sudo starts a shell as root, but that shell cannot start programs" + (f": {words}" if words else ""),
+        "sudo starts a shell as root, but that shell cannot start programs" + (f": {message}" if message else ""),
         host=host.name,
         fix=f"if sudoers has noexec, add `Defaults:{host.ssh.user} !noexec`, and remove NOEXEC: from the user's rule",
     )
 
 
-def host_refused(endpoint: SshEndpoint, said: str) -> TransportError:
+def host_refused(endpoint: SshEndpoint, banner: str) -> TransportError:
     """Return the error for a server that disconnected during login without giving a reason.
 
     That happens if the key was accepted, but the account may not log in. `banner` is what the server printed.
     """
-    user, words = endpoint.user, _one_line(said)
+    user, message = endpoint.user, _one_line(banner)
     what = f"{endpoint.address} port {endpoint.port} disconnected {user}"
-    return _known_reason(endpoint.host, user, words, what) or TransportError(
+    return _known_reason(endpoint.host, user, message, what) or TransportError(
         "logins-closed",
-        what + (f"; the host says: {words}" if words else " without a reason"),
+        what + (f"; the host says: {message}" if message else " without a reason"),
         host=endpoint.host,
         fix=f"remove /etc/nologin on the host if it exists; otherwise an account rule (PAM) denies {user}: see "
         "the host's log",
     )
 
 
-def _known_reason(host: str, user: str, said: str, what: str) -> TransportError | None:
+def _known_reason(host: str, user: str, message: str, what: str) -> TransportError | None:
     """Return the error for a host's message that matches one of `SIGNS`, or None."""
-    for cause, sign, fix in SIGNS:
-        if match := re.search(sign, said, re.IGNORECASE):
-            name = match[1] if cause == "wrong-user" else ""
+    for cause, pattern, fix in SIGNS:
+        if match := re.search(pattern, message, re.IGNORECASE):
+            required_user = match[1] if cause == "wrong-user" else ""
             return TransportError(
-                cause, f"{what}; the host says: {_one_line(said)}", host=host, fix=fix.format(user=user, found=name)
+                cause,
+                f"{what}; the host says: {_one_line(message)}",
+                host=host,
+                fix=fix.format(user=user, found=required_user),
             )
     return None
 
 
-def _one_line(said: str) -> str:
+def _one_line(text: str) -> str:
     """Join a text into one line. Of a long text only the end is kept, because it often begins with a company's
     banner.
     """
-    line = " ".join(said.split())
+    line = " ".join(text.split())
     return line if len(line) <= SHOWN else f"… {line[-SHOWN:]}"
 
 
@@ -160,9 +163,9 @@ def _lines(error: NoCommonAlgorithm) -> str:
     Each line repeats the server's current algorithms, because sshd reads only the first line of each directive.
     """
     lines = [f"`{mismatch.keyword} {','.join([*mismatch.server, mismatch.advised])}`" for mismatch in error.mismatches]
-    keys = any(mismatch.keyword == "HostKeyAlgorithms" for mismatch in error.mismatches)
+    needs_host_keys = any(mismatch.keyword == "HostKeyAlgorithms" for mismatch in error.mismatches)
     return (
-        "create the missing host keys (ssh-keygen -A), " if keys else ""
+        "create the missing host keys (ssh-keygen -A), " if needs_host_keys else ""
     ) + f"put {' and '.join(lines)} at the top of /etc/ssh/sshd_config on the host, and reload sshd"
 
 

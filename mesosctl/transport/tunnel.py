@@ -161,11 +161,11 @@ class Forwarder:
 
     def _channel(self, carrier: Host, address: str, port: int) -> Channel:
         """Open a forwarding channel on a carrier. Log in again if its connection has ended, as after a reboot."""
-        if kept := self._connections.get(carrier.name):
+        if connection := self._connections.get(carrier.name):
             try:
-                return kept.channel(address, port)
+                return connection.channel(address, port)
             except ConnectionLost:
-                self._forget(carrier, kept)
+                self._forget(carrier, connection)
         return self.connection(carrier).channel(address, port)
 
     def _forget(self, host: Host, lost: SshConnection) -> None:
@@ -194,6 +194,6 @@ def _socket(channel: Channel) -> socket.socket:
         with suppress(OSError, SSHException, EOFError):  # the connection may have ended first
             channel.close()
 
-    for carry in (outwards, inwards):
-        threading.Thread(target=carry, daemon=True).start()
+    for copy in (outwards, inwards):
+        threading.Thread(target=copy, daemon=True).start()
     return ours
