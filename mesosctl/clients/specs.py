@@ -1,4 +1,10 @@
-"""Apps and pods alike: their definitions, and the calls in which Marathon's API for the two differs."""
+"""Lets mesosctl's commands treat Marathon's apps and pods alike.
+
+A *spec* is the JSON definition of an app or a pod. The two kinds keep the same information in different fields, and
+Marathon has separate API calls for them. The first functions here read and change definitions. The later ones, which
+take a `MarathonClient`, choose the right call. mesosctl keeps some state of its own in the labels of a definition
+(`OWN_LABELS`).
+"""
 
 from __future__ import annotations
 
@@ -19,7 +25,10 @@ if TYPE_CHECKING:
     from mesosctl.definitions.files import Definition
 
 RESTARTED = "MESOSCTL_RESTARTED_AT"
-"""A label of pods. Marathon has no call that restarts a pod, but it replaces the instances if a label changes."""
+"""The label that mesosctl sets to restart a pod.
+
+Marathon has no call that restarts a pod, but it replaces the instances when a label changes.
+"""
 OWN_LABELS = (RESTARTED, SUSPENDED, KEPT_VOLUMES)
 _SELECTOR_TERM = re.compile(r"((?:\\.|[^\s=!,\\])+)\s*(?:(==|!=)((?:\\.|[^,\\])+)|(in|notin)\s*\(([^)]*)\))?")
 
@@ -29,7 +38,7 @@ def is_pod(spec: Spec) -> bool:
 
 
 def has_volumes(spec: Spec) -> bool:
-    """Whether it has persistent volumes, which Marathon releases when it is destroyed."""
+    """Check whether an app or a pod has persistent volumes, which Marathon releases when it is destroyed."""
     volumes = (spec if is_pod(spec) else spec.get("container") or {}).get("volumes")
     return any("persistent" in volume for volume in volumes or ())
 
@@ -46,12 +55,12 @@ def with_instances(spec: Spec, count: int) -> Spec:
 
 
 def definition_of(spec: Spec) -> Spec:
-    """The definition without what Marathon adds when it shows one."""
+    """Return the definition without the fields that Marathon adds when it reports one, such as its tasks."""
     return {name: value for name, value in spec.items() if name not in ADDED_FIELDS or name == "id"}
 
 
 def stated_instances(spec: Spec) -> int | None:
-    """The number of instances that a definition asks for, if it says."""
+    """Return the number of instances that a definition asks for, or None if it does not say."""
     count: int | None = ((spec.get("scaling") or {}) if is_pod(spec) else spec).get("instances")
     return count
 
@@ -68,7 +77,7 @@ def without_labels(spec: Spec, *names: str) -> Spec:
 
 
 def suspended_by_rollback(spec: Spec) -> Spec:
-    """The definition without instances, marked so that the next release resumes it."""
+    """Return the definition scaled to zero, with a label that makes the next deployment of it resume it."""
     return {**with_instances(spec, 0), "labels": {**labels_of(spec), SUSPENDED: "rollback"}}
 
 
@@ -77,15 +86,17 @@ def is_suspended_by_rollback(spec: Spec) -> bool:
 
 
 def replacement(present: Spec, spec: Spec) -> Spec:
-    """A definition that replaces another one, with what it inherits: the number of instances unless it has one, the
-    role that later Marathons assign, and our own labels, whose removal would restart it.
+    """Return `spec` completed with what it inherits from the `present` definition that it replaces.
 
-    What a rollback has suspended is resumed.
+    It inherits the number of instances unless it states one, the role that newer Marathons assign, and mesosctl's own
+    labels, whose removal would restart it. If a rollback has suspended the present definition, the replacement resumes
+    it instead: it inherits no labels, and has one instance by default.
     """
     spec = without_labels(definition_of(spec), *OWN_LABELS)
     resumes = is_suspended_by_rollback(present)
     if stated_instances(spec) is None:
         spec = with_instances(spec, 1 if resumes else instances_of(present))
+
     if "role" in present:
         spec = {"role": present["role"], **spec}
     inherited = {name: value for name, value in labels_of(present).items() if name in OWN_LABELS and not resumes}
@@ -93,14 +104,17 @@ def replacement(present: Spec, spec: Spec) -> Spec:
 
 
 def members(group: Spec) -> list[Definition]:
-    """A group as Marathon shows it, and all apps, pods and groups in it."""
+    """Return the definitions of a group, given as Marathon reports it, and of all apps, pods and groups in it."""
     from mesosctl.definitions.files import Definition, named
 
     return named(Definition("Marathon", {"groups": [], **group}), None).members
 
 
 def has_labels(labels: Mapping[str, str], selector: str) -> bool:
-    """Whether labels match a valid selector. Marathon selects apps by their labels, but not pods."""
+    """Check whether labels match a selector such as `tier==web,env in (a,b)`, which must be valid.
+
+    This is needed because Marathon can select apps by their labels, but not pods.
+    """
 
     def plain(text: str) -> str:
         return re.sub(r"\\(.)", r"\1", text.strip())
@@ -115,7 +129,7 @@ def has_labels(labels: Mapping[str, str], selector: str) -> bool:
 
 
 def shown(marathon: MarathonClient, id: str) -> ShownSpec:
-    """An app or a pod. Raises NotFound."""
+    """Return the app or else the pod with this id, with its state. Raises NotFound."""
     try:
         return marathon.app(id)
     except NotFound as no_app:
@@ -126,40 +140,43 @@ def shown(marathon: MarathonClient, id: str) -> ShownSpec:
 
 
 def current(marathon: MarathonClient, id: str) -> Spec:
-    """The definition of an app or a pod. Raises NotFound."""
+    """Return the current definition of an app or a pod. Raises NotFound."""
     return shown(marathon, id).spec
 
 
 def state_of(marathon: MarathonClient, spec: ShownSpec, queue: Sequence[QueueAnswer] = ()) -> AppState:
+    """Return the state of an app or a pod. For a pod, this asks Marathon for the deployments."""
     return states([spec], queue, marathon.deployments() if spec.kind == "pod" else ())[spec.id]
 
 
 def versions(marathon: MarathonClient, spec: Spec) -> list[str]:
-    """The versions that Marathon has kept, the newest first."""
+    """Return the versions of an app or a pod that Marathon has kept, the newest first."""
     return (marathon.pod_versions if is_pod(spec) else marathon.versions)(spec["id"])
 
 
 def at_version(marathon: MarathonClient, spec: Spec, version: str) -> Spec:
-    """Raises NotFound."""
+    """Return the definition that an app or a pod had in a version. Raises NotFound."""
     return (marathon.pod_at if is_pod(spec) else marathon.app_at)(spec["id"], version)
 
 
 def update(marathon: MarathonClient, spec: Spec, fields: Spec, *, force: bool, whole: bool = False) -> Deployment:
-    """Set fields. `whole` resets all others to their defaults."""
+    """Set fields of the app or pod `spec`. With `whole`, all other fields are reset to their defaults."""
     if is_pod(spec):
         return marathon.update_pod({**({} if whole else definition_of(spec)), **fields, "id": spec["id"]}, force=force)
     return marathon.update(spec["id"], fields, force=force, whole=whole)
 
 
 def scaled(spec: Spec, count: int) -> Spec:
-    """The fields that `update` needs to set the number of instances."""
+    """Return the fields to pass to `update` in order to set the number of instances."""
     fields = with_instances(definition_of(spec) if is_pod(spec) else {}, count)
-    if SUSPENDED in labels_of(spec) and 0 in (count, instances_of(spec)):  # then its removal restarts nothing
+    # Remove the label of a suspended app only when scaling from or to zero, when that restarts no instance.
+    if SUSPENDED in labels_of(spec) and 0 in (count, instances_of(spec)):
         fields["labels"] = without_labels(spec, SUSPENDED)["labels"]
     return fields
 
 
 def restarted_pod(spec: Spec) -> Spec:
+    """Return a pod's definition with the current time in its `RESTARTED` label, so that storing it restarts the pod."""
     now = datetime.now(UTC).isoformat(timespec="milliseconds")
     return {**definition_of(spec), "labels": {**labels_of(spec), RESTARTED: now}}
 

@@ -1,6 +1,9 @@
-"""The state of apps and pods, from Marathon's answers: instances and addresses, why one is waiting, the last failure.
+"""Builds one view of the state of a Marathon app or pod (`AppState`) from Marathon's responses.
 
-Status and cause are Marathon's `diagnosis`. They are derived here only for Marathons that have none.
+Commands use it to show, wait for and move instances without regard to whether they belong to an app or a pod. It covers
+the instances and their addresses, why some are waiting to be launched, and the last failure.
+
+mesosctl's own Marathon sends a `diagnosis` with the status and its cause. For other Marathons, these are derived here.
 """
 
 from __future__ import annotations
@@ -46,12 +49,12 @@ WORDS = {
     "DeclinedScarceResources": "only agents with GPUs are left",
     "DockerDown": "Docker is down on the agents",
 }
-"""Marathon's reasons for declining an offer (NoOfferMatchReason), as in the queue's summaries."""
+"""The wording for each of Marathon's reasons for declining an offer (NoOfferMatchReason)."""
 
 
 @frozen()
 class Reason:
-    """Why offers were declined."""
+    """One reason why Marathon declined offers, with how many of the offers that it processed were declined for it."""
 
     words: str
     declined: int
@@ -63,13 +66,13 @@ class Reason:
 
 @frozen()
 class Waiting:
-    """Instances that wait to be launched."""
+    """The instances of an app or a pod that wait to be launched. `str()` explains why."""
 
     count: int
     delay: float
-    """Seconds until the next attempt, after failures."""
+    """The seconds until the next attempt, if Marathon is backing off after failures."""
     offers: int
-    """Number of offers that were considered."""
+    """The number of offers that Marathon has considered."""
     reasons: tuple[Reason, ...]
     diagnosis: Diagnosis | None = None
 
@@ -94,20 +97,20 @@ class Instance:
     agent: str = ""
     """The agent's id."""
     healthy: bool | None = None
-    """None without health checks, before their first result, and while it is unreachable."""
+    """The result of its health checks. It is None without checks, before their first result, and while unreachable."""
     outdated: bool = False
-    """Whether the instance has an older configuration."""
+    """Whether the instance runs an older configuration than the app's current one."""
     since: str = ""
     version: str = ""
     containers: tuple[str, ...] = ()
-    """The ids of a pod's tasks; `task` is then the id of the instance."""
+    """For a pod, the ids of its containers' tasks. `task` is then the id of the instance."""
     ready: bool = False
     """Whether it runs, and passes its health and readiness checks, as far as Marathon last heard."""
     ending: bool = False
     """Whether it is being killed, is lost, or is suspended."""
 
     def is_on(self, agent: Agent) -> bool:
-        # Older Marathons name only the host of a pod's instance.
+        # Older Marathons report only the host of a pod's instance, not the agent's id.
         return self.agent == agent.id if self.agent else self.host == agent.hostname
 
     @property
@@ -141,7 +144,7 @@ class TaskFailure:
     agent: str
     """The agent's id."""
     at: str
-    """A time in Marathon's format, which sorts as text."""
+    """The time of the failure, in Marathon's format, which sorts correctly as text."""
     version: str = ""
 
     def __str__(self) -> str:
@@ -165,10 +168,10 @@ class TaskFailure:
 
 @frozen()
 class CrashLoop:
-    """The crashes of instances that have not recovered. Marathon alone decides that."""
+    """The repeated crashes of instances that have not recovered, as Marathon's diagnosis reports them."""
 
     in_a_row: int
-    """The most crashes of a single instance."""
+    """The most consecutive crashes of any one instance."""
     last: TaskFailure
 
 
@@ -180,16 +183,17 @@ class AppState:
     spec: Spec = field(compare=False, repr=False)
     """Its definition, as `ShownSpec.spec`."""
     wanted: int
+    """The number of instances that its definition asks for."""
     instances: tuple[Instance, ...]
-    """Those that have been launched."""
+    """The instances that have been launched."""
     reserved: tuple[Instance, ...]
-    """Those that have volumes on an agent, but no task."""
+    """The instances that have volumes on an agent, but no task."""
     checked: bool
     """Whether the app has health checks."""
     version: str
     deployments: tuple[str, ...]
     actions: tuple[str, ...]
-    """What deployments do to it at the moment, such as `ScaleApplication`; `Wait` if a later step concerns it."""
+    """What each deployment is doing to it, such as `ScaleApplication`, or `Wait` if only another step concerns it."""
     waiting: Waiting | None
     failure: TaskFailure | None
     diagnosis: Diagnosis | None = None
@@ -218,9 +222,11 @@ class AppState:
         return [instance for instance in self.placed if not instance.ending]
 
     def on(self, agent: Agent) -> list[Instance]:
+        """Return the active instances on this agent."""
         return [instance for instance in self.active if instance.is_on(agent)]
 
     def outside(self, agent: Agent) -> list[Instance]:
+        """Return the active instances on all other agents."""
         return [instance for instance in self.active if not instance.is_on(agent)]
 
     @property
@@ -235,12 +241,12 @@ class AppState:
 
     @property
     def waits_for(self) -> str:
-        """What its deployment waits for according to Marathon, a `WaitsFor`."""
+        """What its deployment is waiting for according to Marathon, as a value of `WaitsFor`, or ""."""
         return self.diagnosis.deploying.waits_for if self.diagnosis and self.diagnosis.deploying else ""
 
     @property
     def progress(self) -> str:
-        """The same for people."""
+        """What its deployment is waiting for, in words for the user, or ""."""
         return self.diagnosis.deploying.reason if self.diagnosis and self.diagnosis.deploying else ""
 
     @property
@@ -248,11 +254,14 @@ class AppState:
         return self.diagnosis.urls if self.diagnosis else ()
 
     def required_urls(self, state: UrlState) -> list[AppUrl]:
-        """The URLs in this state that its labels ask for."""
+        """Return those of the URLs that its labels require to be served, and that are in this state."""
         return [url for url in self.urls if url.required and url.state == state]
 
     def instance(self, name: str) -> Instance:
-        """The one instance on this host, or whose id contains this text. Raises UsageError."""
+        """Return the instance on the host `name`, or else the one whose task id contains `name`.
+
+        Raises UsageError unless exactly one instance matches.
+        """
         matches = [instance for instance in self.instances if name == instance.host]
         matches = matches or [instance for instance in self.instances if any(name in task for task in instance.tasks)]
         if len(matches) != 1:
@@ -262,7 +271,7 @@ class AppState:
         return matches[0]
 
     def count(self, state: str) -> int:
-        """Instances of the present configuration in a state."""
+        """Count the instances that have the current configuration and are in this state."""
         return sum(instance.state == state and not instance.outdated for instance in self.instances)
 
     @property
@@ -321,7 +330,7 @@ class AppState:
 
     @property
     def summary(self) -> str:
-        """`2 of 3 running, 1 healthy, 1 staged, 1 old`."""
+        """The instance counts as text, such as `2 of 3 running, 1 healthy, 1 staged, 1 old`."""
         if not (self.wanted or self.running):
             return f"{plural(len(self.instances), 'instance')} left" if self.instances else "no instances"
         parts = [f"{self.running} of {self.wanted} running" if self.wanted else f"{self.running} still running"]
@@ -336,7 +345,10 @@ class AppState:
 def states(
     shown: Iterable[ShownSpec], queue: Iterable[QueueAnswer] = (), deployments: Sequence[DeploymentAnswer] = ()
 ) -> dict[str, AppState]:
-    """The state of apps and pods, by id. Without `deployments`, none has `actions` and no pod is deploying."""
+    """Return the state of each of these apps and pods, by id.
+
+    Without `deployments`, no state has `actions`, and no pod counts as deploying.
+    """
     queued = {item.id: _waiting(item) for item in queue}
     actions = _actions(deployments)
     return {
@@ -348,12 +360,12 @@ def states(
 
 
 def waiting(queue: Iterable[QueueAnswer], id: str) -> Waiting | None:
-    """The instances of an app or a pod that wait in `/v2/queue`, None if there are none."""
+    """Return the instances of an app or a pod that wait in the launch queue, or None if there are none."""
     return next((_waiting(item) for item in queue if item.id == id), None)
 
 
 def _actions(deployments: Iterable[DeploymentAnswer]) -> dict[str, dict[str, str]]:
-    """For each app and pod, what its deployments do to it at the moment, by their ids."""
+    """Return what the deployments are doing at the moment, by app or pod id and then by deployment id."""
     actions: dict[str, dict[str, str]] = {}
     for deployment in deployments:
         current = {action.target: action.action for action in deployment.current_actions}
@@ -363,15 +375,19 @@ def _actions(deployments: Iterable[DeploymentAnswer]) -> dict[str, dict[str, str
 
 
 def _app_state(shown: ShownSpec, app: AppAnswer, queued: Waiting | None, actions: Mapping[str, str]) -> AppState:
+    """Return the state of an app. `actions` has what each deployment is doing to it, by deployment id."""
     unready = {result.task_id for result in app.readiness_check_results if not result.ready}
     tasks = sorted((task for task in app.tasks if not _is_only_reserved(task)), key=lambda task: task.staged_at or "")
     reserved = [_app_instance(task, app, unready) for task in app.tasks if _is_only_reserved(task)]
-    if len(tasks) >= app.instances:  # the app lacks no task, so none of these will start
+    # If the app already has all its tasks, none of the instances that only have volumes will start.
+    if len(tasks) >= app.instances:
         reserved = [replace(instance, ending=True) for instance in reserved]
+
     crash_loop = _crash_loop(app.diagnosis)
     failure = _failure(app.last_task_failure) if app.last_task_failure else None
     if crash_loop and (not failure or (failure.task != crash_loop.last.task and failure.at < crash_loop.last.at)):
         failure = crash_loop.last  # a task that exits with 0 is not a `lastTaskFailure`
+
     return AppState(
         id=app.id,
         spec=shown.spec,
@@ -391,13 +407,17 @@ def _app_state(shown: ShownSpec, app: AppAnswer, queued: Waiting | None, actions
 
 
 def _pod_state(shown: ShownSpec, pod: PodAnswer, queued: Waiting | None, actions: Mapping[str, str]) -> AppState:
+    """Return the state of a pod. `actions` has what each deployment is doing to it, by deployment id."""
     spec = shown.spec
     checked = any(container.get("healthCheck") for container in spec.get("containers") or ())
-    # A pod does not say which of its versions only scaled it, so the oldest instances are taken for the outdated ones.
+
+    # A pod's status does not say which of its versions only scaled it, so versions do not show which instances are
+    # outdated. Take their number from the diagnosis, and assume that they are the oldest.
     launched = [instance for instance in pod.instances if instance.containers]
     launched.sort(key=lambda instance: (instance.spec_reference, instance.status_since))
     reserved = [instance for instance in pod.instances if instance.agent_hostname and not instance.containers]
     old = pod.diagnosis.instances.old if pod.diagnosis else 0
+
     crash_loop = _crash_loop(pod.diagnosis)
     return AppState(
         id=pod.id,
@@ -420,9 +440,10 @@ def _pod_state(shown: ShownSpec, pod: PodAnswer, queued: Waiting | None, actions
 
 
 def _unless_absent(instance: Instance, diagnosis: Diagnosis | None) -> Instance:
-    """Mark an instance as unreachable if its agent has not come back since the masters' failover.
+    """Return the instance, marked as unreachable if its agent has not come back since a failover of the Mesos master.
 
-    Marathon keeps the last known state for load balancers. People must not take it for the present one.
+    Marathon keeps reporting the last known state for the sake of load balancers. Users must not mistake it for the
+    current one.
     """
     if diagnosis and instance.host in diagnosis.absent_hosts:
         return replace(instance, state="TASK_UNREACHABLE", healthy=None)
@@ -430,16 +451,18 @@ def _unless_absent(instance: Instance, diagnosis: Diagnosis | None) -> Instance:
 
 
 def _is_only_reserved(task: AppTask) -> bool:
-    """Whether only the volumes of an instance are left; Marathon lists these as well."""
+    """Check whether an entry in an app's task list is only an instance's volumes, without a task."""
     return bool(task.local_volumes) and not task.staged_at and not task.started_at
 
 
 def _app_instance(task: AppTask, app: AppAnswer, unready: Collection[str]) -> Instance:
+    """Convert a task of an app. `unready` has the ids of the tasks that have not passed their readiness checks."""
     configured_at = app.version_info.last_config_change_at if app.version_info else ""
     results = task.health_check_results
     passed = sum(bool(result and result.alive) for result in results)
     # Marathon keeps the last results of an unreachable task, but they say nothing about the present.
     is_health_known = bool(results) and task.state != "TASK_UNREACHABLE"
+
     return Instance(
         task=task.id,
         state=task.state,
@@ -456,9 +479,11 @@ def _app_instance(task: AppTask, app: AppAnswer, unready: Collection[str]) -> In
 
 
 def _pod_instance(instance: PodInstanceState, *, checked: bool, outdated: bool) -> Instance:
+    """Convert an instance of a pod. Its state is TASK_RUNNING only if all its unfinished containers are running."""
     # A container that has finished, such as one that prepares files, does not end its pod.
     task_states = {container.status for container in instance.containers} - {"TASK_FINISHED"} or {"TASK_FINISHED"}
     endpoints = (endpoint for container in instance.containers for endpoint in container.endpoints)
+
     return Instance(
         task=instance.id,
         state=min(task_states - {"TASK_RUNNING"}, default="TASK_RUNNING"),
@@ -476,6 +501,7 @@ def _pod_instance(instance: PodInstanceState, *, checked: bool, outdated: bool) 
 
 
 def _pod_health(instance: PodInstanceState, *, checked: bool) -> bool | None:
+    """Return False if a container is unhealthy, True if the pod has health checks and is stable, and else None."""
     conditions = (condition for container in instance.containers for condition in container.conditions)
     if any(condition.name == "healthy" and condition.value == "false" for condition in conditions):
         return False
@@ -483,7 +509,7 @@ def _pod_health(instance: PodInstanceState, *, checked: bool) -> bool | None:
 
 
 def _termination(history: Sequence[PodTermination]) -> TaskFailure | None:
-    """The last failure of a pod. It names neither the task nor the agent."""
+    """Return the last failure in a pod's termination history, which names neither the task nor the agent."""
     if not history:
         return None
     last = max(history, key=lambda termination: termination.terminated_at)
@@ -493,6 +519,7 @@ def _termination(history: Sequence[PodTermination]) -> TaskFailure | None:
 
 
 def _crash_loop(diagnosis: Diagnosis | None) -> CrashLoop | None:
+    """Return the crash loop that a diagnosis reports, or None."""
     if not diagnosis or not (failing := diagnosis.failing):
         return None
     last = TaskFailure(
@@ -503,7 +530,9 @@ def _crash_loop(diagnosis: Diagnosis | None) -> CrashLoop | None:
         agent=failing.agent_id,
         at=failing.at,
     )
-    average = math.ceil(failing.crashes / max(failing.instances, 1))  # for releases that do not count them
+
+    # Earlier releases do not count the crashes in a row, so the average for each instance stands in for them.
+    average = math.ceil(failing.crashes / max(failing.instances, 1))
     return CrashLoop(failing.in_a_row or average, last)
 
 
@@ -520,6 +549,7 @@ def _waiting(item: QueueAnswer) -> Waiting:
 
 
 def _reason(offers: DeclinedOffers) -> Reason:
+    """Put a reason for declining offers into words. An unknown one, such as `FooBar`, becomes `foo bar`."""
     plain = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", offers.reason).lower()
     return Reason(WORDS.get(offers.reason, plain), offers.declined, offers.processed)
 

@@ -1,7 +1,8 @@
-"""Real use from the agents' own statistics, for masters that do not collect it.
+"""Measures the actual CPU and memory usage of Mesos agents and their containers, by asking the agents directly.
 
-Apache's agent measures only containers. Its figures for the host count the page cache as used memory, and have a load
-average in place of CPU time, so the use of a host is the sum of its containers here.
+This is the fallback for masters that do not collect the usage themselves, such as those of Apache Mesos. Apache's agent
+measures only containers reliably. Its figures for the host count the page cache as used memory, and give a load average
+instead of CPU time. So the usage of a host is taken here to be the sum of its containers.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ from mesosctl.transport.http import HttpServer
 
 Answer = TypeVar("Answer")
 INTERVAL_SECONDS = 1.0
+"""The time between the two samples from which CPU usage is computed."""
 _PARALLEL = 32
 
 
@@ -44,7 +46,10 @@ class _System(msgspec.Struct, frozen=True):
 
 
 def measure(connect: Callable[[str], HttpServer], urls: Mapping[str, str]) -> dict[str, AgentUse]:
-    """The use of the agents that answer. `urls` and the result are by agent id."""
+    """Sample the agents' statistics twice, and return the usage of those that answer.
+
+    Both `urls` and the result are keyed by agent id.
+    """
 
     def ask(path: str, kind: type[Answer], id: str) -> Answer | None:
         with suppress(MesosctlError, msgspec.MsgspecError), closing(connect(urls[id])) as server:
@@ -67,6 +72,7 @@ def measure(connect: Callable[[str], HttpServer], urls: Mapping[str, str]) -> di
 
 
 def _use(before: Sequence[_Executor], after: Sequence[_Executor], system: _System) -> AgentUse:
+    """Return an agent's usage from two samples of its executors' statistics and the totals of its host."""
     earlier = {(executor.framework_id, executor.executor_id): executor.statistics for executor in before}
     containers = tuple(
         ContainerUse(
@@ -78,6 +84,7 @@ def _use(before: Sequence[_Executor], after: Sequence[_Executor], system: _Syste
         )
         for executor in after
     )
+
     return AgentUse(
         cpus=HostAmount(_sum([container.cpus for container in containers]), system.cpus_total),
         mem_bytes=HostAmount(_sum([container.mem_bytes for container in containers]), system.mem_total_bytes),
@@ -86,6 +93,7 @@ def _use(before: Sequence[_Executor], after: Sequence[_Executor], system: _Syste
 
 
 def _cpus(first: _Statistics, last: _Statistics) -> float | None:
+    """Return the average number of CPUs in use between two samples, or None if they do not show it."""
     if first.cpus_user_time_secs is None or last.cpus_user_time_secs is None or last.timestamp <= first.timestamp:
         return None
     user = last.cpus_user_time_secs - first.cpus_user_time_secs
@@ -94,6 +102,6 @@ def _cpus(first: _Statistics, last: _Statistics) -> float | None:
 
 
 def _sum(amounts: Sequence[float | None]) -> float | None:
-    """None if there are containers, and none of them was measured."""
+    """Add up the amounts that were measured. Return None if there are containers but none of them was measured."""
     known = [amount for amount in amounts if amount is not None]
     return sum(known) if known or not amounts else None

@@ -1,7 +1,8 @@
-"""Runs a command in a task, as a nested container session of the agent's operator API.
+"""Runs a user's command inside a running task's container, through the operator API of the task's Mesos agent.
 
-One connection starts the command and carries its output; the agent kills the command when that connection ends.
-A second one carries its input and the size of its terminal.
+Mesos calls this a nested container session. One connection starts the command and carries its output, and the agent
+kills the command when that connection ends. A second connection carries the command's input and the size of its
+terminal. `docker_session.py` is the alternative for Docker tasks on agents that cannot do this.
 """
 
 from __future__ import annotations
@@ -22,15 +23,15 @@ from mesosctl.transport.http import HttpServer
 
 Json = dict[str, Any]
 ContainerId = NewType("ContainerId", Json)
-"""As the agent gave it. It is only passed back."""
+"""The JSON of a container's id as the agent reported it. It is only passed back to the agent."""
 Size = tuple[int, int]
 """Rows and columns."""
 Input = bytes | Size | None
-"""Data (empty at its end), a new size of the terminal, or None as a sign of life."""
+"""One piece of input: data, `b""` for the end of the input, a new terminal size, or None for a heartbeat."""
 
 SHELL = ("/bin/sh", "-c", "command -v bash >/dev/null && exec bash; exec /bin/sh")
 SILENCE_SECONDS = 100.0
-"""An agent sends a heartbeat every 30 seconds."""
+"""How long the output may be silent before the connection counts as lost. Agents send a heartbeat every 30 seconds."""
 _RECORDS = "application/recordio"
 _JSON = "application/json"
 _AGENT_STATE = "mesosctl nodes shows the state of the agent"
@@ -57,7 +58,10 @@ class CannotRunError(MesosctlError):
 
 
 def choose_instance(state: AppState, name: str | None) -> Instance:
-    """The named instance, or else a running one: preferably current and healthy. Raises MesosctlError."""
+    """Return the instance that `name` selects or, without a name, a running one. Raises MesosctlError.
+
+    An instance that has the current configuration and is not unhealthy is preferred.
+    """
     if name:
         return state.instance(name)
     running = [instance for instance in state.instances if instance.state == "TASK_RUNNING"]
@@ -69,12 +73,16 @@ def choose_instance(state: AppState, name: str | None) -> Instance:
 
 
 def choose_task(id: str, instance: Instance, container: str | None, running: Callable[[str], bool]) -> tuple[str, str]:
-    """The id of the task to enter, and in a pod the name of its container. Raises UsageError."""
+    """Return the id of the task to enter, and the name of its container if it is in a pod, or else "".
+
+    Without a `container`, a pod's first running container is chosen. `running` checks a task id. Raises UsageError.
+    """
     tasks = {task.removeprefix(f"{instance.task}.").partition(".")[0]: task for task in instance.containers}
     if not tasks and container:
         raise UsageError(f"{id} is an app, and only pods have named containers", fix="leave out --container")
     if not tasks:
         return instance.task, ""
+
     name = container or next((name for name, task in tasks.items() if running(task)), next(iter(tasks)))
     if name not in tasks:
         raise UsageError(f"{id} has no container {name}", fix=f"choose one of: {', '.join(tasks)}")
@@ -82,7 +90,7 @@ def choose_task(id: str, instance: Instance, container: str | None, running: Cal
 
 
 def running_containers(agent_state: Json) -> dict[str, ContainerId]:
-    """The container id of each running task in an agent's `/state`."""
+    """Return the container id of each running task in an agent's `/state`, by task id."""
     containers = {}
     for framework in agent_state.get("frameworks") or ():
         for executor in framework.get("executors") or ():
@@ -90,7 +98,8 @@ def running_containers(agent_state: Json) -> dict[str, ContainerId]:
                 own = [
                     (status.get("container_status") or {}).get("container_id") for status in task.get("statuses") or ()
                 ]
-                # The first status of a pod's task names its executor's container, whose user may be root.
+                # Use the newest status. The first one of a pod's task names its executor's container, whose user may be
+                # root.
                 if task.get("state") in ("TASK_RUNNING", "TASK_KILLING"):
                     newest = next(filter(None, reversed(own)), {"value": executor["container"]})
                     containers[task["id"]] = ContainerId(newest)
@@ -108,22 +117,22 @@ def is_docker_task(agent_state: Json, id: str) -> bool:
 
 
 class TaskAgent:
-    """The agent of a task. `connect` makes a new client of it, because each stream needs its own."""
+    """A client of the agent that runs a task. `connect` returns a new connection, because each stream needs its own."""
 
     def __init__(self, connect: Callable[[], HttpServer], host: str) -> None:
         self.connect = connect
         self.host = host
 
     def running_containers(self) -> dict[str, ContainerId]:
-        """The container of each running task. Raises MesosctlError."""
+        """Return the container id of each running task, by task id. Raises MesosctlError."""
         return running_containers(self._state())
 
     def runs_in_docker(self, task: str) -> bool:
-        """Raises MesosctlError."""
+        """Check whether the task with this id runs in Docker. Raises MesosctlError."""
         return is_docker_task(self._state(), task)
 
     def _state(self) -> Json:
-        """Its `/state`. Raises MesosctlError."""
+        """Return the agent's `/state`. Raises MesosctlError."""
         with closing(self.connect()) as server:
             answer = server.get("/state")
         if answer.status != 200:
@@ -131,7 +140,7 @@ class TaskAgent:
         return dict(answer.json)
 
     def call(self, kind: str, **fields: object) -> Json:
-        """Raises MesosctlError."""
+        """Make a call of the agent's operator API, and return the result in its response. Raises MesosctlError."""
         with closing(self.connect()) as server:
             answer = server.request("POST", "/api/v1", _call(kind, **fields), headers={"Accept": _JSON})
         if answer.status != 200:
@@ -139,15 +148,19 @@ class TaskAgent:
         return dict(answer.json.get(kind.lower(), {})) if answer.body else {}
 
     def refusal(self, status: int, body: bytes) -> SessionError:
+        """Return the error, with advice if there is any, for a response that is not successful."""
         said = body[:500].decode(errors="replace").strip().removeprefix("403 Forbidden.").strip()
+
         if status == 401:
             return SessionError("its agent does not accept this login", where=self.host, fix="use --agent-user NAME")
-        if said.endswith("cannot be found"):  # Mesos' API has nothing but this text to tell it by
+        # Mesos' API identifies this case only by the text.
+        if said.endswith("cannot be found"):
             return ContainerGoneError(said, where=self.host)
         if said.endswith("Nested containers are not supported"):
             way_in = "that needs SSH: pass the inventory (-i FILE) instead of --marathon"
             return SessionError("its agent cannot run a command in a Docker task", where=self.host, fix=way_in)
-        if status in (404, 502):  # from the master, about the agent
+        # These statuses come from a master that forwards the request and cannot reach the agent.
+        if status in (404, 502):
             return SessionError(said, fix=_AGENT_STATE)
         fix = "an admin may enter any task; a deploy login those of its groups" if status == 403 else None
         return SessionError(said or f"its agent answered with status {status}", where=self.host, fix=fix)
@@ -179,22 +192,26 @@ class TaskSession:
         self._input_failure = ""
 
     def start(self, command: Sequence[str], size: Size | None, variables: Mapping[str, str]) -> None:
-        """With a `size` the command gets a terminal. Raises MesosctlError."""
+        """Start the command with these environment variables. With a `size`, it gets a terminal. Raises
+        MesosctlError.
+        """
         environment = {"variables": [{"name": name, "value": value} for name, value in variables.items()]}
         info = {"shell": False, "value": command[0], "arguments": list(command), "environment": environment}
         terminal = {"container": {"type": "MESOS", "tty_info": _tty_info(size)}} if size else {}
         call = _call("LAUNCH_NESTED_CONTAINER_SESSION", container_id=self._id, command=info, **terminal)
+
         headers = {"Content-Type": _JSON, "Accept": _RECORDS, "Message-Accept": _JSON}
         self._output = self._server.open("POST", "/api/v1", json.dumps(call).encode(), headers, SILENCE_SECONDS)
         if self._output.status != 200:
             body = self._output.read()
-            for reason in _CANNOT_RUN:  # the agent passes on the system's error, for which the API has no field
+            # The API has no field for the operating system's error, so look for it in the text of the response.
+            for reason in _CANNOT_RUN:
                 if body.decode(errors="replace").rstrip().endswith(f"{reason}: {command[0]!r}"):
                     raise CannotRunError(command[0], reason)
             raise self._agent.refusal(self._output.status, body)
 
     def output(self) -> Iterator[tuple[bool, bytes]]:
-        """Yields data until the command has ended, each with whether it is standard error. Raises SessionError."""
+        """Yield `(is_stderr, data)` until the command has ended. Raises SessionError if the connection is lost."""
         try:
             for record in _records(self._output):
                 if data := record.get("data"):
@@ -204,7 +221,10 @@ class TaskSession:
             raise SessionError(what, where=self._agent.host, fix=_AGENT_STATE) from None
 
     def feed(self, inputs: Iterable[Input]) -> None:
-        """Send the input. If that fails the command is killed, because it would wait or take a part for the whole."""
+        """Send the input to the command over a second connection.
+
+        If that fails, the command is killed. Otherwise it would wait forever, or take partial input to be complete.
+        """
 
         def records() -> Iterator[bytes]:
             yield _record(type="CONTAINER_ID", container_id=self._id)
@@ -218,7 +238,7 @@ class TaskSession:
                 if answer.status != 200:
                     raise self._agent.refusal(answer.status, answer.read())
         except (MesosctlError, OSError, http.client.HTTPException) as error:
-            # This also happens if the command has ended without reading everything; then the signal does nothing.
+            # This also happens if the command has exited without reading all its input. The signal then does nothing.
             self._input_failure = error.what if isinstance(error, MesosctlError) else str(error)
             self._kill(signal.SIGKILL)
 
@@ -226,13 +246,19 @@ class TaskSession:
         self._kill(signal.SIGINT)
 
     def exit_code(self) -> int:
-        """The command's, or 128 plus the signal that ended it. Raises MesosctlError."""
+        """Wait for the command to end, and return its exit code, or 128 plus the number of the signal that killed it.
+
+        Raises MesosctlError if the result is unknown, or if the command was killed because its input could not be sent.
+        """
         try:
             status = self._agent.call("WAIT_NESTED_CONTAINER", container_id=self._id).get("exit_status")
         except ContainerGoneError:
             raise SessionError("the task ended while the command was running", where=self._agent.host) from None
-        with suppress(MesosctlError):  # otherwise the agent forgets it with its task
+
+        # If this fails, the agent removes the container together with its task.
+        with suppress(MesosctlError):
             self._agent.call("REMOVE_NESTED_CONTAINER", container_id=self._id)
+
         if status is None:
             raise SessionError("the command has ended, but its exit code is unknown", where=self._agent.host)
         code = os.waitstatus_to_exitcode(status)
@@ -261,6 +287,7 @@ def _tty_info(size: Size) -> Json:
 
 
 def _process_io(item: Input) -> Json:
+    """Return the ProcessIO message that carries one piece of input."""
     if isinstance(item, bytes):
         return {"type": "DATA", "data": {"type": "STDIN", "data": base64.b64encode(item).decode()}}
     control = {"type": "TTY_INFO", "tty_info": _tty_info(item)} if item else {"type": "HEARTBEAT", "heartbeat": {}}
@@ -268,12 +295,14 @@ def _process_io(item: Input) -> Json:
 
 
 def _record(**fields: object) -> bytes:
+    """Return an ATTACH_CONTAINER_INPUT call as a RecordIO record: its length, a line break, and its JSON."""
     message = json.dumps(_call("ATTACH_CONTAINER_INPUT", **fields)).encode()
     return b"%d\n%s" % (len(message), message)
 
 
 def _records(answer: http.client.HTTPResponse) -> Iterator[Json]:
-    # `readline` would take a broken connection for the end of the answer.
+    """Yield the JSON of each RecordIO record in a response as it arrives."""
+    # Do not use `readline`, which would mistake a broken connection for the end of the response.
     rest = b""
     while piece := answer.read1(2**18):
         rest += piece

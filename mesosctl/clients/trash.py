@@ -1,4 +1,10 @@
-"""A client of the bundled agent's trash: live and destroyed volumes in detail, and the calls that restore and purge."""
+"""A client that lists the persistent volumes on a cluster's agents, and restores or purges destroyed ones.
+
+mesosctl's own agent does not delete a destroyed volume at once. It keeps the data for a while as an *entry* in its
+*trash*, on the same disk, and may delete entries early when that disk fills up. An entry can be restored into a *live*
+volume, which is one that has not been destroyed. New data for a volume, such as a backup, is also first written to an
+entry, an *inbox*. Apache's agent has no trash, so only its live volumes are reported.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +33,7 @@ from mesosctl.model.distribution import Capability
 
 
 def id_prefix(app: str) -> str:
-    """How the persistence ids of an app or a pod begin. Marathon's are `APP#NAME#UUID`."""
+    """Return the common beginning of the persistence ids of an app or a pod. Marathon's ids are `APP#NAME#UUID`."""
     return f"{app.strip('/').replace('/', '_')}#"
 
 
@@ -36,34 +42,40 @@ class StoredVolume(Volume):
     """A live volume, or a destroyed one in the trash. Times are in seconds since the epoch; None means unknown."""
 
     entry: str = ""
-    """Its id in the trash; "" for a live volume."""
+    """The id of its entry in the trash, or "" for a live volume."""
     disk: str = ""
-    """The root of its disk. Data are not moved from one disk to another."""
+    """The root directory of its disk. Data is never moved from one disk to another."""
     used_bytes: int | None = None
     since: float | None = None
-    """When it was created, or for an entry when it was destroyed."""
+    """When a live volume was created, or when the volume of an entry was destroyed."""
     expires: float | None = None
     claim: str = ""
-    """Of an entry: the next volume on its disk whose id begins like this starts with its data."""
+    """For an entry, a prefix of persistence ids. The next such volume on its disk starts with the entry's data."""
     empty: bool = False
     used_by: tuple[str, ...] = ()
-    """The executors that hold it."""
+    """The ids of the executors that use it."""
     trash_room: int | None = None
-    """How many more bytes its disk takes before the agent may empty the trash there. None if it has no such limit."""
+    """How many more bytes fit on its disk before the agent may empty the trash there, or None if there is no limit."""
     room_until_filling: int | None = None
-    """How many more bytes its disk takes before it comes near that point."""
+    """How many more bytes fit on its disk before the disk comes close to `trash_limit`."""
     trash_limit: float | None = None
-    """That point, as the part of the disk that is in use."""
+    """The fraction of the disk in use at which the agent may empty the trash."""
     young_trash_room: int | None = None
-    """Like `trash_room`, but during its first day in the trash. None after that day, and for agents up to 0.6.0."""
+    """The `trash_room` that applies during the data's first day in the trash.
+
+    It is None after that day, and for agents up to release 0.6.0.
+    """
 
     @property
     def room_until_deletion(self) -> int | None:
-        """How many more bytes its disk takes before the agent may delete these data from the trash today."""
+        """How many more bytes fit on its disk today before the agent may delete this data from the trash."""
         return self.trash_room if self.young_trash_room is None else self.young_trash_room
 
     def trash_caveat(self, incoming_bytes: int = 0) -> str:
-        """What a plan adds to a promise of the trash, if the disk is filling once so many bytes are added to it."""
+        """Return a clause to append to a plan's promise that this data is kept in the trash.
+
+        It is empty unless the disk will be nearly full once `incoming_bytes` have been added.
+        """
         if self.room_until_filling is None or incoming_bytes < self.room_until_filling:
             return ""
         if self.young_trash_room is None:
@@ -71,7 +83,10 @@ class StoredVolume(Volume):
         return f", but only for a day if its disk is {self.trash_limit:.0%} full, and not at all if it fills up"
 
     def trash_keeps(self, incoming_bytes: int | None = 0) -> bool:
-        """Whether its disk has room for a trash, once so many bytes are added to it. None: an unknown number."""
+        """Check whether the trash can still keep this data once `incoming_bytes` have been added to its disk.
+
+        If that number is None, meaning unknown, the answer is yes only if the trash has no limit.
+        """
         room = self.room_until_deletion
         return room is None or (incoming_bytes is not None and incoming_bytes < room)
 
@@ -90,27 +105,27 @@ class DeletedEntry:
     id: str
     entry: str
     deleted: float
-    """When, in seconds since the epoch."""
+    """When it was deleted, in seconds since the epoch."""
 
 
 @dataclass(frozen=True, slots=True)
 class Holdings:
-    """What is on one agent."""
+    """The tasks, live volumes and trash entries on one agent."""
 
     host: str
     tasks: tuple[Task, ...] = ()
     volumes: tuple[StoredVolume, ...] = ()
     trash: tuple[StoredVolume, ...] = ()
     retention: float = 0.0
-    """How many seconds it keeps a destroyed volume."""
+    """For how many seconds the agent keeps a destroyed volume."""
     error: MesosctlError | None = None
-    """Why the agent gave no report. It may then hold anything."""
+    """Why the agent gave no report, or only part of one. It may then have any tasks and volumes."""
     work_dir: str = ""
-    """Set by operations that empty it."""
+    """The agent's work directory. Only operations that empty that directory set this."""
     deleted_early: tuple[DeletedEntry, ...] = ()
 
     def of(self, is_selected: Callable[[str], bool]) -> Holdings:
-        """The part that belongs to some apps and pods."""
+        """Return the part that belongs to the apps and pods whose id `is_selected` accepts."""
         return replace(
             self,
             tasks=tuple(item for item in self.tasks if is_selected(item.app)),
@@ -131,48 +146,65 @@ class Inbox:
 
 
 class Trash:
-    """The agents of a cluster, each asked directly."""
+    """Sends requests about volumes and the trash directly to a cluster's agents, without the master."""
 
     def __init__(self, cluster: DeclaredCluster, connect: Connect) -> None:
         self._cluster = cluster
         self._connect = connect
 
     def holdings(self, hosts: Sequence[Host] | None = None, *, measure: bool = False) -> list[Holdings]:
-        """Ask the agents among `hosts` (default: all). With `measure` they add up the files of each volume."""
+        """Return what is on each agent among `hosts`, by default all. With `measure`, they report each volume's
+        size.
+        """
         reports = ask_agents(self._cluster, self._connect, hosts)
         with ThreadPoolExecutor(PARALLEL) as pool:
             return list(pool.map(lambda report: self._in_detail(report, measure), reports))
 
     def holdings_of(self, apps: Sequence[Json]) -> list[Holdings]:
-        """The tasks and live volumes of apps and pods. For apps without volumes, only their hosts are asked."""
+        """Return the tasks and live volumes of these apps and pods, for each agent.
+
+        If all are apps without volumes, only the hosts of their tasks are asked.
+        """
         asks_all = any(has_volumes(app) or is_pod(app) for app in apps)
         names = {task.get("host") for app in apps for task in app.get("tasks") or ()}
         hosts = [host for host in self._cluster.hosts if asks_all or names & {*host.aliases}]
         return self._live({app["id"] for app in apps}.__contains__, hosts)
 
     def holdings_below(self, groups: Sequence[str]) -> list[Holdings]:
-        """The tasks and live volumes of all apps and pods in these groups."""
+        """Return the tasks and live volumes of all apps and pods in these groups, for each agent."""
         prefixes = tuple(group.rstrip("/") + "/" for group in groups)
         return self._live(lambda app: app.startswith(prefixes), self._cluster.hosts)
 
     def restore(self, entry: StoredVolume, volume: StoredVolume) -> None:
-        """Put an entry's data into a volume. The agent refuses if it is in use, or no longer empty as reported."""
+        """Put an entry's data into a volume.
+
+        The agent refuses if the volume is in use, or if it was reported as empty and no longer is.
+        """
         call = {"entry": entry.entry, "volume": volume.id, "replace": not volume.empty}
         self._ask(entry.host, "POST", "/trash/restore", call)
 
     def claim(self, entry: StoredVolume, prefix: str) -> None:
+        """Let the next volume on the entry's disk whose persistence id begins with `prefix` start with the entry's
+        data.
+        """
         self._ask(entry.host, "POST", "/trash/restore", {"entry": entry.entry, "claim": prefix})
 
     def purge(self, entry: StoredVolume) -> None:
         self._ask(entry.host, "POST", "/trash/purge", {"entry": entry.entry})
 
     def open_inbox(self, volume: Volume) -> Inbox:
-        """Raises NotFoundOnAgent if the agent lacks the volume, or is of a release that cannot receive data."""
+        """Create an entry into which new data for a volume can be written.
+
+        Raises NotFoundOnAgent if the agent does not have the volume, or is too old to receive data.
+        """
         answer = self._ask(volume.host, "POST", "/trash/receive", {"volume": volume.id})
         return Inbox(volume, answer["entry"], answer["path"])
 
     def accept(self, inbox: Inbox) -> None:
-        """Put the received data into their volume, and what it held into the trash. Refused if it is in use."""
+        """Move an inbox's data into its volume, and the volume's old data into the trash.
+
+        The agent refuses if the volume is in use.
+        """
         call = {"entry": inbox.entry, "volume": inbox.volume.id, "replace": True}
         self._ask(inbox.volume.host, "POST", "/trash/restore", call)
 
@@ -180,25 +212,37 @@ class Trash:
         self._ask(inbox.volume.host, "POST", "/trash/purge", {"entry": inbox.entry})
 
     def _live(self, is_selected: Callable[[str], bool], hosts: Sequence[Host]) -> list[Holdings]:
-        """Agents measure all their volumes, so only those with a selected one are asked for that."""
+        """Return the tasks and the measured live volumes of the selected apps and pods on these hosts.
+
+        An agent can only measure all its volumes at once. So a first pass finds the agents that have a selected volume,
+        and only those are asked to measure.
+        """
         holdings = {agent.host: agent.of(is_selected) for agent in self.holdings(hosts)}
         holders = [self._cluster.host(name) for name, agent in holdings.items() if agent.volumes]
         holdings |= {agent.host: agent.of(is_selected) for agent in self.holdings(holders, measure=True)}
         return [replace(agent, trash=()) for agent in holdings.values()]
 
     def _in_detail(self, report: AgentReport, measure: bool) -> Holdings:
+        """Extend an agent's basic report with the details of its volumes and its trash.
+
+        An agent without a trash keeps the basic report. A failure is returned in the field `error`.
+        """
         volumes = tuple(StoredVolume(**asdict(volume)) for volume in report.volumes)
         plain = Holdings(report.host, report.tasks, volumes, error=report.error)
+
         if report.error:
             return plain
         if not self._cluster.can(Capability.TRASH):
             return self._with_holders(plain) if plain.volumes and plain.tasks else plain
+
         try:
             listing = self._ask(report.host, "GET", "/volumes?measure=true" if measure else "/volumes")
-        except NotFoundOnAgent:  # an earlier release
+        # The agent is from a release that has no trash.
+        except NotFoundOnAgent:
             return plain
         except MesosctlError as error:
             return replace(plain, error=error)
+
         volumes, trash = (
             tuple(_stored(report.host, volume) for volume in listing[key]) for key in ("volumes", "trash")
         )
@@ -208,7 +252,11 @@ class Trash:
         return replace(plain, volumes=volumes, trash=trash, retention=listing["retention"], deleted_early=deleted)
 
     def _with_holders(self, plain: Holdings) -> Holdings:
-        """Apache's `/state` adds up the resources of a task. Only the operator API names its volumes."""
+        """Fill in `used_by` for the volumes of an agent that has no trash.
+
+        This needs the operator API, because Apache's `/state` only adds up a task's resources and does not name its
+        volumes.
+        """
         try:
             state = self._ask(plain.host, "POST", "/api/v1", {"type": "GET_STATE"})["get_state"]
         except MesosctlError as error:
@@ -222,7 +270,7 @@ class Trash:
 
 
 def volume_holders(state: Json) -> dict[str, tuple[str, ...]]:
-    """The executors that hold each volume, by its id, in an agent's answer to GET_STATE."""
+    """Return the ids of the executors that use each volume, by persistence id, from an agent's GET_STATE response."""
     tasks, executors = state.get("get_tasks", {}), state.get("get_executors", {}).get("executors", ())
     users = [
         *(task for kind in ("pending_tasks", "queued_tasks", "launched_tasks") for task in tasks.get(kind, ())),

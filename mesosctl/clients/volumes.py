@@ -1,7 +1,8 @@
-"""Persistent volumes and running tasks, as the agents themselves report them.
+"""Asks a cluster's Mesos agents directly for their persistent volumes and running tasks.
 
-Masters and Marathon know only what ZooKeeper holds, which may be lost or older than the hosts. So each agent of the
-inventory is asked directly, registered or not. `/state` is the same in every release, and in Apache Mesos.
+The masters and Marathon know only what ZooKeeper holds, which may be lost or older than the data on the hosts. So every
+agent in the inventory is asked, whether it is registered or not. Only `/state` is used, which is the same in every
+release of mesosctl and in Apache Mesos.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from mesosctl.transport.http import HttpServer
 
 Json = dict[str, Any]
 Connect = Callable[[str], HttpServer]
-"""Connects to the agent with this URL, with the operator's login. Called from several threads."""
+"""A function that connects to the agent at a URL with the operator's credentials. Several threads may call it."""
 
 PARALLEL = 32
 _UUID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
@@ -39,7 +40,7 @@ class Volume:
 
     host: str
     app: str
-    """The id of its app or pod, such as `/shop/db`; "" if it belongs to another framework than Marathon."""
+    """The id of its app or pod, such as `/shop/db`, or "" if it belongs to a framework other than Marathon."""
     id: str
     """The persistence id."""
     path: str
@@ -49,7 +50,7 @@ class Volume:
     megabytes: float
     """The space that is reserved for it."""
     framework_id: str = ""
-    """Of the Marathon that has reserved it; "" if that is unknown."""
+    """The framework id of the Marathon that reserved it, or "" if that is unknown."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +59,7 @@ class Task:
 
     host: str
     app: str
-    """The id of its app or pod; "" if it belongs to another framework than Marathon."""
+    """The id of its app or pod, or "" if it belongs to a framework other than Marathon."""
     id: str
     framework: str
     """The framework's name."""
@@ -67,6 +68,8 @@ class Task:
 
 @dataclass(frozen=True, slots=True)
 class AgentReport:
+    """The volumes and tasks of one agent."""
+
     host: str
     volumes: tuple[Volume, ...] = ()
     tasks: tuple[Task, ...] = ()
@@ -75,7 +78,10 @@ class AgentReport:
 
 
 def ask_agents(cluster: DeclaredCluster, connect: Connect, hosts: Sequence[Host] | None = None) -> list[AgentReport]:
-    """Return a report for each agent among `hosts` (default: all), in their order. Failures are in the reports."""
+    """Return a report for each agent among `hosts` (default: all), in their order.
+
+    The agents are asked in parallel. A failure is not raised, but returned in that agent's report.
+    """
 
     def ask(host: Host) -> AgentReport:
         try:
@@ -94,13 +100,17 @@ def ask_agents(cluster: DeclaredCluster, connect: Connect, hosts: Sequence[Host]
 
 
 def agent_json(server: HttpServer, host: str, method: str, path: str, body: object = None) -> Json:
-    """Send a request to an agent and return its answer. Raises MesosctlError."""
+    """Send a request to an agent, and return the JSON object in its response.
+
+    Raises NotFoundOnAgent for status 404, and MesosctlError for any other failure.
+    """
     answer = server.request(method, path, body)
     if answer.status != 200:
         reason = answer.body[:500].decode(errors="replace").strip() or f"status {answer.status}"
         fix = "does this machine have the cluster's passwords? mesosctl state import or recover secrets brings them"
         error = NotFoundOnAgent if answer.status == 404 else MesosctlError
         raise error(f"the agent refuses {path}: {reason}", where=host, fix=fix if answer.status == 401 else None)
+
     try:
         document = answer.json
     except ValueError:
@@ -111,7 +121,7 @@ def agent_json(server: HttpServer, host: str, method: str, path: str, body: obje
 
 
 def report_of(host: str, state: Json, work_dir: str) -> AgentReport:
-    """Read an agent's `/state`. `work_dir` is used if the agent does not show its flags."""
+    """Return the report for an agent's `/state`. `work_dir` is used if the agent does not show its flags."""
     work_dir = (state.get("flags") or {}).get("work_dir") or work_dir
     volumes = (
         _volume(host, role, resource, work_dir)
@@ -123,7 +133,10 @@ def report_of(host: str, state: Json, work_dir: str) -> AgentReport:
 
 
 def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
-    """What the files of an agent show while it is stopped. Volumes on other disks than its work_dir's are missing."""
+    """Return the report for a stopped agent, from the facts that were gathered about the files in its work directory.
+
+    Volumes on other disks are missing from it, and so are the sizes and container paths of the volumes.
+    """
     paths = sorted(map(PurePosixPath, facts.volume_paths), key=lambda path: path.name)
     volumes = (
         Volume(
@@ -137,6 +150,7 @@ def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
         )
         for path in paths
     )
+
     tasks = (
         Task(
             host=host,
@@ -147,31 +161,37 @@ def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
         )
         for task, owner in facts.owners.items()
     )
+
     return AgentReport(host, tuple(volumes), tuple(tasks))
 
 
 def app_of_volume(persistence_id: str) -> str:
-    """The app or pod in a persistence id of Marathon, `shop_db#data#UUID`; "" for any other id."""
+    """Return the app or pod id in a persistence id of Marathon, such as `shop_db#data#UUID`, or "" for any other id."""
     return _app(_MARATHON_VOLUME.fullmatch(persistence_id))
 
 
 def app_of_task(task_id: str) -> str:
-    """The app or pod in a task id of Marathon; "" for any other id."""
+    """Return the app or pod id in a task id of Marathon, or "" for any other id."""
     return _app(_MARATHON_TASK.fullmatch(task_id))
 
 
 def _app(match: re.Match[str] | None) -> str:
+    """Turn the first group of a match, such as `shop_db`, into an app id such as `/shop/db`. No match gives ""."""
     return "/" + match[1].replace("_", "/") if match else ""
 
 
 def _volume(host: str, role: str, resource: Json, work_dir: str) -> Volume:
+    """Convert the JSON of a disk resource with a persistent volume, and work out the volume's directory on the host."""
     disk = resource["disk"]
     persistence_id, source = disk["persistence"]["id"], disk.get("source") or {}
+
+    # A volume on a MOUNT disk takes up the whole disk. An absolute root replaces `work_dir` in these paths.
     if mount := (source.get("mount") or {}).get("root"):
         path = PurePosixPath(work_dir, mount)
     else:
         root = (source.get("path") or {}).get("root") or ""
         path = PurePosixPath(work_dir, root, "volumes", "roles", role.replace("/", " "), persistence_id)
+
     return Volume(
         host=host,
         app=app_of_volume(persistence_id),
@@ -185,6 +205,7 @@ def _volume(host: str, role: str, resource: Json, work_dir: str) -> Volume:
 
 
 def _reserved_by(resource: Json) -> str:
+    """Return the framework id with which Marathon labelled a resource's reservation, or ""."""
     reservation = (resource.get("reservations") or [resource.get("reservation") or {}])[-1]
     labels = (reservation.get("labels") or {}).get("labels") or ()
     return next((label.get("value", "") for label in labels if label.get("key") == "marathon_framework_id"), "")

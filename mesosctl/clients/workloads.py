@@ -1,4 +1,7 @@
-"""Reads and scales Marathon's apps and pods alike, for operations that move their instances."""
+"""Reads and scales Marathon's apps and pods in the same way, for operations that move their instances.
+
+The drain of a host, for example, scales an app up and then retires its instances on that host.
+"""
 
 from __future__ import annotations
 
@@ -10,13 +13,16 @@ from mesosctl.clients.state import AppState, states
 
 
 def read(marathon: MarathonClient) -> dict[str, AppState]:
-    """All apps and pods, by id."""
+    """Return the state of all apps and pods, by id."""
     deployments = marathon.deployments()
     return states([*marathon.apps(embed=("tasks", "readiness")), *marathon.pods()], deployments=deployments)
 
 
 def scale(marathon: MarathonClient, app: AppState, instances: int) -> None:
-    """Set the number of instances. Replaces a deployment that only scales, and raises Locked for any other."""
+    """Set the number of instances of an app or a pod.
+
+    This overrides a deployment in progress that only scales it, and raises Locked if there is any other.
+    """
     if is_pod(app.spec):
         marathon.update_pod(with_instances(app.spec, instances), force=app.is_scaling)
     else:
@@ -24,9 +30,10 @@ def scale(marathon: MarathonClient, app: AppState, instances: int) -> None:
 
 
 def retire(marathon: MarathonClient, app: AppState, ids: Sequence[str]) -> None:
-    """Kill these instances, and scale down by as many. Raises as `scale` does."""
+    """Kill these instances, and scale down by as many. Raises Locked in the same case as `scale`."""
     if is_pod(app.spec):
-        # Pods have no call for both. Marathon scales down by the instances that it has just begun to start.
+        # Marathon has no call for pods that does both. So it first begins to replace the removed instances, and the
+        # scaling then stops these replacements, which it prefers because they have only just begun to start.
         marathon.remove_pod_instances(app.id, ids)
         scale(marathon, app, app.wanted - len(ids))
     else:

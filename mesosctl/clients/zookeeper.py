@@ -1,4 +1,7 @@
-"""A client of the cluster's ZooKeeper, over SSH: its port need not be open to the control machine."""
+"""Connects mesosctl to a cluster's ZooKeeper through SSH, so that ZooKeeper's port need not be reachable from here.
+
+The client is that of the kazoo library, with its sockets replaced by SSH tunnels.
+"""
 
 from __future__ import annotations
 
@@ -19,17 +22,19 @@ LOGIN = (
     "zookeeper.credentials must be those with which the nodes were made; "
     "`mesosctl status` says if this machine is out of date"
 )
+"""The advice for a request that ZooKeeper refuses for lack of permission."""
 
 
 class ForeignError(MesosctlError):
-    """Nodes belong to another login of ZooKeeper."""
+    """ZooKeeper refused a request, because the nodes belong to other credentials."""
 
 
 @contextmanager
 def session(cluster: DeclaredCluster, servers: Sequence[Host] = (), seconds: float = CONNECT_SECONDS) -> Iterator[Any]:
-    """A connected client of kazoo, with the cluster's credentials. It tries `servers`, by default all.
+    """Yield a connected kazoo client that has the cluster's credentials, and close it afterwards.
 
-    Raises MesosctlError.
+    It tries `servers` in turn, by default all ZooKeeper hosts, for up to `seconds`. Raises MesosctlError if none
+    answers. Errors of kazoo inside the `with` block are converted to MesosctlError too.
     """
     from kazoo.client import KazooClient
     from kazoo.exceptions import KazooException, NoAuthError
@@ -41,12 +46,13 @@ def session(cluster: DeclaredCluster, servers: Sequence[Host] = (), seconds: flo
     servers = servers or cluster.with_role(Role.ZOOKEEPER)
     if not servers:
         raise MesosctlError("no host has the role zookeeper", where=str(cluster.path))
+
     routes = Routes(cluster, via_ssh=True)
     turns = cycle(servers)
     failures: list[TransportError] = []
 
     def dial(**_: object) -> socket.socket:
-        """The next server, whichever kazoo means: it knows them by names that count for nothing."""
+        """Open a tunnel to the next server. The address that kazoo passes is ignored, as it knows only placeholders."""
         try:
             return routes.dial(next(turns).name, cluster.zookeeper.client_port)
         except TransportError as error:
@@ -56,9 +62,11 @@ def session(cluster: DeclaredCluster, servers: Sequence[Host] = (), seconds: flo
     handler = SequentialThreadingHandler()
     handler.create_connection = dial
     logins = zookeeper_logins(cluster)
+
     log = logging.getLogger(__name__)
     log.addHandler(logging.NullHandler())
     log.propagate = False
+
     client = KazooClient(
         hosts=",".join(["127.0.0.1"] * len(servers)),
         timeout=30,
@@ -67,6 +75,7 @@ def session(cluster: DeclaredCluster, servers: Sequence[Host] = (), seconds: flo
         auth_data=[("digest", login) for login in logins],
         logger=log,
     )
+
     fix = "mesosctl status shows its state; start it with: mesosctl start-cluster"
     try:
         try:
