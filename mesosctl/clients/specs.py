@@ -116,14 +116,19 @@ def has_labels(labels: Mapping[str, str], selector: str) -> bool:
     This is needed because Marathon can select apps by their labels, but not pods.
     """
 
-    def plain(text: str) -> str:
+    def unescape(text: str) -> str:
         return re.sub(r"\\(.)", r"\1", text.strip())
 
     for name, comparison, value, membership, values in _SELECTOR_TERM.findall(selector):
-        own = labels.get(plain(name))
-        choices = [plain(choice) for choice in ([value] if comparison else values.split(","))]
+        label_value = labels.get(unescape(name))
+        choices = [unescape(choice) for choice in ([value] if comparison else values.split(","))]
         operator = comparison or membership
-        if own is None or (operator and (own in choices) != (operator in ("==", "in"))):
+        if label_value is None:
+            return False
+
+        # A term without an operator only requires that the label exists.
+        must_be_among_choices = operator in ("==", "in")
+        if operator and (label_value in choices) != must_be_among_choices:
             return False
     return True
 

@@ -77,8 +77,10 @@ class Waiting:
     diagnosis: Diagnosis | None = None
 
     def __str__(self) -> str:
-        if self.diagnosis and (self.diagnosis.status == "waiting" or (self.delay and self.diagnosis.message)):
-            return self.diagnosis.message
+        if self.diagnosis:
+            explains_delay = self.delay and self.diagnosis.message
+            if self.diagnosis.status == "waiting" or explains_delay:
+                return self.diagnosis.message
         if self.delay:
             return f"retried after another {self.delay:.0f} s, because it failed"
         if self.reasons:
@@ -351,12 +353,14 @@ def states(
     """
     queued = {item.id: _waiting(item) for item in queue}
     actions = _actions(deployments)
-    return {
-        spec.id: _pod_state(spec, spec.answer, queued.get(spec.id), actions.get(spec.id, {}))
-        if isinstance(spec.answer, PodAnswer)
-        else _app_state(spec, spec.answer, queued.get(spec.id), actions.get(spec.id, {}))
-        for spec in shown
-    }
+
+    states_by_id: dict[str, AppState] = {}
+    for spec in shown:
+        if isinstance(spec.answer, PodAnswer):
+            states_by_id[spec.id] = _pod_state(spec, spec.answer, queued.get(spec.id), actions.get(spec.id, {}))
+        else:
+            states_by_id[spec.id] = _app_state(spec, spec.answer, queued.get(spec.id), actions.get(spec.id, {}))
+    return states_by_id
 
 
 def waiting(queue: Iterable[QueueAnswer], id: str) -> Waiting | None:
@@ -385,8 +389,11 @@ def _app_state(shown: ShownSpec, app: AppAnswer, queued: Waiting | None, actions
 
     crash_loop = _crash_loop(app.diagnosis)
     failure = _failure(app.last_task_failure) if app.last_task_failure else None
-    if crash_loop and (not failure or (failure.task != crash_loop.last.task and failure.at < crash_loop.last.at)):
-        failure = crash_loop.last  # a task that exits with 0 is not a `lastTaskFailure`
+    # Marathon does not record a task that exits with 0 as `lastTaskFailure`, so the crash loop may know a newer one.
+    if crash_loop:
+        last_crash = crash_loop.last
+        if not failure or (failure.task != last_crash.task and failure.at < last_crash.at):
+            failure = last_crash
 
     return AppState(
         id=app.id,
@@ -416,7 +423,7 @@ def _pod_state(shown: ShownSpec, pod: PodAnswer, queued: Waiting | None, actions
     launched = [instance for instance in pod.instances if instance.containers]
     launched.sort(key=lambda instance: (instance.spec_reference, instance.status_since))
     reserved = [instance for instance in pod.instances if instance.agent_hostname and not instance.containers]
-    old = pod.diagnosis.instances.old if pod.diagnosis else 0
+    outdated_count = pod.diagnosis.instances.old if pod.diagnosis else 0
 
     crash_loop = _crash_loop(pod.diagnosis)
     return AppState(
@@ -424,7 +431,7 @@ def _pod_state(shown: ShownSpec, pod: PodAnswer, queued: Waiting | None, actions
         spec=spec,
         wanted=int((spec.get("scaling") or {}).get("instances", 1)),
         instances=tuple(
-            _unless_absent(_pod_instance(instance, checked=checked, outdated=number < old), pod.diagnosis)
+            _unless_absent(_pod_instance(instance, checked=checked, outdated=number < outdated_count), pod.diagnosis)
             for number, instance in enumerate(launched)
         ),
         reserved=tuple(_pod_instance(instance, checked=checked, outdated=False) for instance in reserved),

@@ -95,13 +95,13 @@ def running_containers(agent_state: Json) -> dict[str, ContainerId]:
     for framework in agent_state.get("frameworks") or ():
         for executor in framework.get("executors") or ():
             for task in executor.get("tasks") or ():
-                own = [
+                container_ids = [
                     (status.get("container_status") or {}).get("container_id") for status in task.get("statuses") or ()
                 ]
                 # Use the newest status. The first one of a pod's task names its executor's container, whose user may be
                 # root.
                 if task.get("state") in ("TASK_RUNNING", "TASK_KILLING"):
-                    newest = next(filter(None, reversed(own)), {"value": executor["container"]})
+                    newest = next(filter(None, reversed(container_ids)), {"value": executor["container"]})
                     containers[task["id"]] = ContainerId(newest)
     return containers
 
@@ -149,21 +149,21 @@ class TaskAgent:
 
     def refusal(self, status: int, body: bytes) -> SessionError:
         """Return the error, with advice if there is any, for a response that is not successful."""
-        said = body[:500].decode(errors="replace").strip().removeprefix("403 Forbidden.").strip()
+        message = body[:500].decode(errors="replace").strip().removeprefix("403 Forbidden.").strip()
 
         if status == 401:
             return SessionError("its agent does not accept this login", where=self.host, fix="use --agent-user NAME")
         # Mesos' API identifies this case only by the text.
-        if said.endswith("cannot be found"):
-            return ContainerGoneError(said, where=self.host)
-        if said.endswith("Nested containers are not supported"):
-            way_in = "that needs SSH: pass the inventory (-i FILE) instead of --marathon"
-            return SessionError("its agent cannot run a command in a Docker task", where=self.host, fix=way_in)
+        if message.endswith("cannot be found"):
+            return ContainerGoneError(message, where=self.host)
+        if message.endswith("Nested containers are not supported"):
+            ssh_advice = "that needs SSH: pass the inventory (-i FILE) instead of --marathon"
+            return SessionError("its agent cannot run a command in a Docker task", where=self.host, fix=ssh_advice)
         # These statuses come from a master that forwards the request and cannot reach the agent.
         if status in (404, 502):
-            return SessionError(said, fix=_AGENT_STATE)
+            return SessionError(message, fix=_AGENT_STATE)
         fix = "an admin may enter any task; a deploy login those of its groups" if status == 403 else None
-        return SessionError(said or f"its agent answered with status {status}", where=self.host, fix=fix)
+        return SessionError(message or f"its agent answered with status {status}", where=self.host, fix=fix)
 
 
 class AttachableSession(Protocol):
@@ -303,9 +303,9 @@ def _record(**fields: object) -> bytes:
 def _records(answer: http.client.HTTPResponse) -> Iterator[Json]:
     """Yield the JSON of each RecordIO record in a response as it arrives."""
     # Do not use `readline`, which would mistake a broken connection for the end of the response.
-    rest = b""
+    buffered = b""
     while piece := answer.read1(2**18):
-        rest += piece
-        while (start := rest.find(b"\n") + 1) and len(rest) >= (end := start + int(rest[:start])):
-            yield json.loads(rest[start:end])
-            rest = rest[end:]
+        buffered += piece
+        while (start := buffered.find(b"\n") + 1) and len(buffered) >= (end := start + int(buffered[:start])):
+            yield json.loads(buffered[start:end])
+            buffered = buffered[end:]

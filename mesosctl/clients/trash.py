@@ -166,8 +166,8 @@ class Trash:
         If all are apps without volumes, only the hosts of their tasks are asked.
         """
         asks_all = any(has_volumes(app) or is_pod(app) for app in apps)
-        names = {task.get("host") for app in apps for task in app.get("tasks") or ()}
-        hosts = [host for host in self._cluster.hosts if asks_all or names & {*host.aliases}]
+        task_hosts = {task.get("host") for app in apps for task in app.get("tasks") or ()}
+        hosts = [host for host in self._cluster.hosts if asks_all or task_hosts & {*host.aliases}]
         return self._live({app["id"] for app in apps}.__contains__, hosts)
 
     def holdings_below(self, groups: Sequence[str]) -> list[Holdings]:
@@ -228,20 +228,20 @@ class Trash:
         An agent without a trash keeps the basic report. A failure is returned in the field `error`.
         """
         volumes = tuple(StoredVolume(**asdict(volume)) for volume in report.volumes)
-        plain = Holdings(report.host, report.tasks, volumes, error=report.error)
+        basic = Holdings(report.host, report.tasks, volumes, error=report.error)
 
         if report.error:
-            return plain
+            return basic
         if not self._cluster.can(Capability.TRASH):
-            return self._with_holders(plain) if plain.volumes and plain.tasks else plain
+            return self._with_holders(basic) if basic.volumes and basic.tasks else basic
 
         try:
             listing = self._ask(report.host, "GET", "/volumes?measure=true" if measure else "/volumes")
         # The agent is from a release that has no trash.
         except NotFoundOnAgent:
-            return plain
+            return basic
         except MesosctlError as error:
-            return replace(plain, error=error)
+            return replace(basic, error=error)
 
         volumes, trash = (
             tuple(_stored(report.host, volume) for volume in listing[key]) for key in ("volumes", "trash")
@@ -249,20 +249,20 @@ class Trash:
         reserved_by = {volume.id: volume.framework_id for volume in report.volumes}
         volumes = tuple(replace(volume, framework_id=reserved_by.get(volume.id, "")) for volume in volumes)
         deleted = tuple(_deleted(report.host, view) for view in listing.get("deleted_early", ()))
-        return replace(plain, volumes=volumes, trash=trash, retention=listing["retention"], deleted_early=deleted)
+        return replace(basic, volumes=volumes, trash=trash, retention=listing["retention"], deleted_early=deleted)
 
-    def _with_holders(self, plain: Holdings) -> Holdings:
+    def _with_holders(self, basic: Holdings) -> Holdings:
         """Fill in `used_by` for the volumes of an agent that has no trash.
 
         This needs the operator API, because Apache's `/state` only adds up a task's resources and does not name its
         volumes.
         """
         try:
-            state = self._ask(plain.host, "POST", "/api/v1", {"type": "GET_STATE"})["get_state"]
+            state = self._ask(basic.host, "POST", "/api/v1", {"type": "GET_STATE"})["get_state"]
         except MesosctlError as error:
-            return replace(plain, error=error)
+            return replace(basic, error=error)
         holders = volume_holders(state)
-        return replace(plain, volumes=tuple(replace(item, used_by=holders.get(item.id, ())) for item in plain.volumes))
+        return replace(basic, volumes=tuple(replace(item, used_by=holders.get(item.id, ())) for item in basic.volumes))
 
     def _ask(self, host: str, method: str, path: str, body: object = None) -> Json:
         with closing(self._connect(endpoints.url(self._cluster, self._cluster.host(host), Role.AGENT))) as server:

@@ -48,13 +48,13 @@ def session(cluster: DeclaredCluster, servers: Sequence[Host] = (), seconds: flo
         raise MesosctlError("no host has the role zookeeper", where=str(cluster.path))
 
     routes = Routes(cluster, via_ssh=True)
-    turns = cycle(servers)
+    next_servers = cycle(servers)
     failures: list[TransportError] = []
 
     def dial(**_: object) -> socket.socket:
         """Open a tunnel to the next server. The address that kazoo passes is ignored, as it knows only placeholders."""
         try:
-            return routes.dial(next(turns).name, cluster.zookeeper.client_port)
+            return routes.dial(next(next_servers).name, cluster.zookeeper.client_port)
         except TransportError as error:
             failures.append(error)
             raise ConnectionRefusedError(str(error)) from None
