@@ -1,1 +1,5 @@
-"""What Marathon's apps and jobs are doing: their state, history and output."""
+"""Reads the state, history and output of Marathon's apps, pods and jobs, for the `app` and `job` commands.
+
+Nothing in this package changes them. The commands that do are in `operations/apps`, and use this package to find an
+app, compare definitions and wait for deployments.
+"""

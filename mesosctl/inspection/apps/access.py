@@ -1,7 +1,11 @@
-"""How to reach an app: its URLs, names and VIPs, and every warning about them.
+"""Finds out how an app can be reached: its URLs, DNS names and VIPs, with the warnings about them.
 
-Marathon says all of it, and whether the ingress serves each URL. Our releases before 0.4 say only what the ingress
-should serve, so those URLs are unconfirmed.
+`app show` prints this, and so do the commands that deploy an app. The ingress is the cluster's HAProxy, which serves
+the URLs that an app's labels ask for.
+
+A current Marathon returns all of this in an app's "overview", including whether the ingress really serves each URL. The
+Marathon of mesosctl before 0.4 reports only which routes the ingress should have. The URLs are then derived here, and
+marked as unconfirmed.
 """
 
 from __future__ import annotations
@@ -29,10 +33,12 @@ _UNCONFIRMED = "this Marathon is older than 0.4, and cannot tell"
 
 @frozen(kw_only=True)
 class AppAccess:
+    """How one app or pod can be reached, with its persistent volumes and Marathon's warnings about it."""
+
     urls: tuple[AppUrl, ...] = ()
-    """In every state."""
+    """All its URLs, whether or not they are served."""
     trial: str = ""
-    """A command that fetches the first HTTPS URL without DNS, and trusts the cluster's authority."""
+    """A curl command for trying the first HTTPS URL, or "". It needs no DNS entry, and trusts the cluster's CA."""
     names: tuple[str, ...] = ()
     vips: tuple[str, ...] = ()
     volumes: tuple[InstanceVolume, ...] = ()
@@ -40,7 +46,7 @@ class AppAccess:
 
     @property
     def warns_of_loss(self) -> bool:
-        """Whether work has been lost, or data will be, even if the app works."""
+        """Whether a warning says that work has been lost or that data will be. That can be so even if the app works."""
         return any(
             warning.code in (WarningCode.GRACE_EXCEEDED, WarningCode.UNCOVERED_VOLUME) for warning in self.warnings
         )
@@ -51,18 +57,23 @@ class AppAccess:
 
     @property
     def unconfirmed(self) -> list[AppUrl]:
-        """Those of which the ingress has not said whether it serves them."""
+        """The URLs for which the ingress has not reported whether it serves them."""
         return [url for url in self.urls if url.state in (UrlState.UNKNOWN, UrlState.PENDING) and url.url]
 
     @property
     def unserved(self) -> list[AppUrl]:
-        """Those that are not served, although the labels ask for them here or at some other load balancer."""
+        """The URLs that are not served, although the app's labels request them from this ingress or another load
+        balancer.
+        """
         unserved = (url for url in self.urls if url.state == UrlState.NOT_SERVED)
         return [url for url in unserved if url.required or url.reason == UrlReason.OTHER_GROUP]
 
     @property
     def doubts(self) -> tuple[str, ...]:
-        """A warning if the app answers at none of its URLs. It asked for none, so its release does not fail."""
+        """A warning if the app does not respond at any of its URLs, or else nothing.
+
+        This is for an app that has not requested a URL itself, so its deployment does not fail because of it.
+        """
         closed = [url for url in self.urls if url.reason == UrlReason.TASKS_UNREACHABLE]
         if not closed or self.served or self.unserved:
             return ()
@@ -71,7 +82,7 @@ class AppAccess:
 
 
 def access_of(marathon: MarathonClient, cluster: DeclaredCluster | None, id: str) -> AppAccess:
-    """The inventory is optional."""
+    """Ask Marathon how the app or pod can be reached. `cluster` is None if there is no inventory."""
     overview = marathon.overview(id)
     if overview is None:
         return _access_before_overviews(marathon, cluster, id)
@@ -86,7 +97,10 @@ def access_of(marathon: MarathonClient, cluster: DeclaredCluster | None, id: str
 
 
 def services_before_verdicts(marathon: MarathonClient, cluster: DeclaredCluster | None) -> ClusterServices:
-    """The ingress and the names of a cluster whose Marathon gives no verdict."""
+    """Return whether the cluster has an ingress and DNS names, and how the ingress is configured.
+
+    This is needed to check a change locally, when Marathon is too old to check it in a dry run.
+    """
     if cluster:
         has_ingress, has_names = bool(cluster.with_role(Role.INGRESS)), bool(cluster.with_role(Role.NAMES))
     else:
@@ -101,16 +115,23 @@ def _old_secret_warning(id: str, names: Iterable[str]) -> AppWarning:
 
 
 def _access_before_overviews(marathon: MarathonClient, cluster: DeclaredCluster | None, id: str) -> AppAccess:
+    """Work out an app's URLs, names, VIPs and warnings for a Marathon that is too old to give an overview.
+
+    The inventory says whether the cluster has an ingress and DNS names. Without an inventory, each is assumed to exist
+    if Marathon reports that its controller is attached.
+    """
     urls, warnings = list[AppUrl](), list[AppWarning]()
     ingress = marathon.routes(id) if not cluster or cluster.with_role(Role.INGRESS) else None
     if ingress and (cluster or ingress.attached):
         facts = _ingress_facts(marathon, cluster)
         urls = [url for route in ingress.routes for url in _intended_urls(id, route, facts, cluster)]
         warnings += [AppWarning(code=WarningCode.INGRESS_LABEL, message=text) for text in ingress.problems.get(id, ())]
+
     listed = marathon.names(id) if not cluster or cluster.with_role(Role.NAMES) else None
     named = listed.apps.get(id) if listed and (cluster or listed.attached) else None
     if named:
         warnings += [AppWarning(code=WarningCode.NAME, message=text) for text in named.problems]
+
     warnings += [_old_secret_warning(id, names) for names in old_values(marathon, [id]).values()]
     return AppAccess(
         urls=tuple(urls),
@@ -122,7 +143,7 @@ def _access_before_overviews(marathon: MarathonClient, cluster: DeclaredCluster 
 
 
 def _ingress_facts(marathon: MarathonClient, cluster: DeclaredCluster | None) -> IngressFacts:
-    """Without an inventory the usual settings are assumed."""
+    """Return the ingress's settings from the inventory. Without an inventory, the defaults are assumed."""
     if not cluster:
         return IngressFacts(has_https=marathon.url.startswith("https:"))
     settings = cluster.settings(Ingress)
@@ -139,6 +160,11 @@ def _ingress_facts(marathon: MarathonClient, cluster: DeclaredCluster | None) ->
 def _intended_urls(
     id: str, answer: RouteAnswer, facts: IngressFacts, cluster: DeclaredCluster | None
 ) -> Iterator[AppUrl]:
+    """Yield the URLs at which the ingress should serve one port of an app, each marked as unconfirmed.
+
+    There is one for each of the route's host names. If the route has a service port, there is also one for each ingress
+    host. A route in a load balancer group that this ingress does not serve yields at most an entry that says so.
+    """
     route = IngressRoute(id, answer.index, groups=answer.groups, hosts=answer.hosts, paths=answer.paths[:1])
     if not facts.serves(route):
         if facts.is_reported:
@@ -151,10 +177,12 @@ def _intended_urls(
                 required=False,
             )
         return
+
     host_names = dict(zip(facts.urls(route), route.hosts, strict=True))
     urls = list(host_names)
     if cluster and answer.port and facts.allows(answer.port):
         urls += [f"{answer.mode}://{endpoint(host.address, answer.port)}" for host in cluster.with_role(Role.INGRESS)]
+
     for url in urls:
         yield AppUrl(
             url=url,
@@ -169,19 +197,25 @@ def _intended_urls(
 
 
 def _trial(cluster: DeclaredCluster | None, urls: Iterable[AppUrl]) -> str:
+    """Return a curl command that fetches one of the HTTPS URLs through the first ingress host, without DNS.
+
+    Returns "" unless one of the URLs has a certificate from the cluster's own CA.
+    """
     if not cluster or not cluster.secure or not cluster.with_role(Role.INGRESS):
         return ""
+
     usable = (url for url in urls if url.state != UrlState.NOT_SERVED and url.url.startswith("https:"))
     url = next((url.url for url in usable if _is_certified(cluster, url.host_name)), None)
     if url is None:
         return ""
+
     ingress = endpoint(cluster.with_role(Role.INGRESS)[0].address, cluster.settings(Ingress).https_port)
     authorities = str(ClusterState(cluster.state_dir).authorities)
     return shlex.join(["curl", "--cacert", authorities, "--connect-to", f"::{ingress}", url])
 
 
 def _is_certified(cluster: DeclaredCluster, name: str) -> bool:
-    """Whether the name's certificate comes from the cluster's own authority. A wildcard stands for one label."""
+    """Return whether the ingress serves this host name with a certificate from the cluster's own CA."""
     settings = cluster.settings(Ingress)
     if settings.acme and may_order(name, settings.acme.domains):
         return False

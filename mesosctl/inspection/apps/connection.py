@@ -1,4 +1,9 @@
-"""Which Marathon a command talks to, and as whom. An address and a login are enough: the inventory is optional."""
+"""Decides which Marathon an `app`, `job` or `secret` command talks to, and with which credentials.
+
+Marathon's address and a user are enough for most of these commands. Without an address, it is taken from the inventory,
+the YAML file that declares the cluster. Without that too, the local cluster of `mesosctl dev` is used if it is running.
+`ClusterConnection` also provides clients for the Mesos master and the agents of the same cluster.
+"""
 
 from __future__ import annotations
 
@@ -27,17 +32,17 @@ PASSWORD_VARIABLE = "MESOSCTL_PASSWORD"
 
 @frozen(kw_only=True)
 class MarathonSelection:
-    """The options that select a Marathon and a login."""
+    """The command-line options that select a Marathon and a user."""
 
     url: str | None = None
     inventory: str | None = None
     user: str | None = None
-    """`NAME` or `NAME:SECRET`."""
+    """`NAME` or `NAME:SECRET`, where SECRET is a reference to the password, such as `env:VARIABLE`."""
     ca_file: Path | None = None
     via_ssh: bool = False
 
     def arguments(self) -> list[str]:
-        """The same as a command line, without what the environment already says."""
+        """Return these options as command-line arguments, except those whose value the environment already provides."""
         given = {"-m": self.url, "-i": self.inventory, "-u": self.user, "--ca-file": self.ca_file}
         implied = {"-u": os.environ.get("MESOSCTL_USER"), "--ca-file": os.environ.get("MESOSCTL_CA_FILE")}
         words: list[str] = []
@@ -60,9 +65,10 @@ def _no_password(name: str, server: str) -> str:
 
 
 class ClusterConnection(ClusterApis):
-    """The selected Marathon, and the inventory if there is one. Both are opened on first use.
+    """Gives a command the selected Marathon, and the inventory if there is one. Both are opened on first use.
 
-    `ask_password` gets the name of a login and of the server that wants it.
+    `ask_password` is called with the name of a user and of the server that needs the password. `find_dev` returns the
+    running cluster of `mesosctl dev`, if any.
     """
 
     def __init__(
@@ -78,19 +84,26 @@ class ClusterConnection(ClusterApis):
         self._find_dev = find_dev
         self._catching_up = threading.Lock()
         self._newest: DeclaredCluster | None = None
+
         url = find_marathon(selection.url) or self._dev_url()
         super().__init__(None, url=url, ca_file=selection.ca_file, via_ssh=selection.via_ssh)
 
     @classmethod
     def through_ssh(cls, cluster: DeclaredCluster) -> ClusterConnection:
-        """The connection of an operation on hosts. Its cluster counts, whichever Marathon the environment names."""
+        """Return a connection that reaches this cluster's Marathon through SSH, for an operation on its hosts.
+
+        Any other Marathon that the environment selects is ignored.
+        """
         connection = cls(MarathonSelection(inventory=str(cluster.path)))
         connection.cluster, connection._url, connection._via_ssh = cluster, None, True
         return connection
 
     @functools.cached_property
     def cluster(self) -> DeclaredCluster | None:
-        """None if Marathon's address is enough. Raises InvalidInventory, UsageError."""
+        """The cluster that the inventory declares, or None if Marathon's address is known and no inventory is needed.
+
+        Raises InvalidInventory or UsageError.
+        """
         if self._url and not self._via_ssh:
             return None
         from mesosctl.inventory.load import load_inventory
@@ -105,34 +118,48 @@ class ClusterConnection(ClusterApis):
                 "Marathon's address is missing, and there is no inventory",
                 fix="pass --marathon http://HOST:8080 or -i FILE, or set MESOSCTL_MARATHON",
             ) from None
+
         cluster = load_inventory(path, require_secrets=self._via_ssh, uses_proxy=False)
-        # During a rotation the certificates stay trusted, but the password may have changed.
+        # Fetch the cluster's passwords and certificates if this machine has none, or if they are being rotated. During
+        # a rotation the certificates stay trusted, but the password may have changed.
         if cluster.vault and (cluster.vault.rotating or not ClusterState(cluster.state_dir).secrets.exists()):
             return self._caught_up(cluster)
         return cluster
 
     def _caught_up(self, cluster: DeclaredCluster) -> DeclaredCluster:
-        """The cluster with the secrets that its masters have now, if SSH reaches one. They are asked only once."""
+        """Fetch the cluster's current passwords and certificates from a master over SSH, and reload the inventory.
+
+        This is tried only once for each connection. Later calls return the same cluster.
+        """
         from mesosctl.inspection.catch_up import catch_up, leave_namesake
         from mesosctl.inventory.load import load_inventory
 
         if self._ca_file or not cluster.vault:
             return cluster
+
         reload = functools.partial(load_inventory, cluster.path, require_secrets=self._via_ssh, uses_proxy=False)
-        with self._catching_up:  # agents are asked by several threads
+        # Several threads may get here at once, because the agents are contacted in parallel.
+        with self._catching_up:
             if not self._newest:
+                # If the local state belongs to another cluster with the same name, this one first gets a folder of its
+                # own.
                 catch_up(reload() if leave_namesake(cluster) else cluster)
-                # Also if that has failed: a parallel command may have stored the secrets since the inventory was read.
+                # Reload even if the fetch has failed, because a parallel command may have stored the secrets in the
+                # meantime.
                 self._newest = reload()
             return self._newest
 
     def _renewed(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
-        """Follows a rotation that another control machine has made. A login of --user stays."""
+        """Return a new client for `url` if another control machine has rotated the cluster's CA, or else None.
+
+        The client trusts the new CA, and uses the new password unless the user was given with `--user`.
+        """
         from mesosctl.clients import endpoints
 
         current = self._caught_up(former)
         if endpoints.authorities(current) == endpoints.authorities(former):
             return None
+
         self.cluster = current
         if self._user is None:
             self.login = endpoints.login(current)
@@ -140,7 +167,7 @@ class ClusterConnection(ClusterApis):
         return self._server(url, login and successors.get(login, login))
 
     def require_inventory(self) -> DeclaredCluster:
-        """Raises UsageError, which names what has selected a Marathon instead."""
+        """Return the inventory's cluster. If there is none, raise a UsageError that explains how to select one."""
         if self.cluster:
             return self.cluster
         if self._selection.url:
@@ -152,13 +179,13 @@ class ClusterConnection(ClusterApis):
         raise UsageError("an inventory is needed", fix=fix)
 
     def apis_factory(self) -> Callable[..., ClusterApis]:
-        """Opens the APIs of a cluster with the same address, login and authorities, for operations on hosts."""
+        """Return a factory for `ClusterApis` with this connection's address, user and CA, for operations on hosts."""
         login = self.login if self._user else None
         return functools.partial(ClusterApis, url=self._url, login=login, ca_file=self._ca_file, via_ssh=self._via_ssh)
 
     @functools.cached_property
     def login(self) -> Login | None:
-        """The one that --user means, or the inventory's. Raises UsageError."""
+        """The credentials for Marathon: those of `--user`, or else the inventory's. Raises UsageError."""
         if self._user is None:
             return super().login
         from_variable = ":" not in self._user and PASSWORD_VARIABLE in os.environ
@@ -186,17 +213,23 @@ class ClusterConnection(ClusterApis):
         return (self._url or "") if self.dev else ""
 
     def command(self, words: str, group: str = "app") -> str:
-        """A `mesosctl app` command to suggest. It selects the same cluster, so that it is safe to paste."""
+        """Return the command line `mesosctl GROUP WORDS` to suggest in a message.
+
+        It includes the options that select this cluster, so that it is safe to paste.
+        """
         import shlex
 
         return f"mesosctl {group} {words} {shlex.join(self._selection.arguments())}".rstrip()
 
     def ids(self) -> list[str]:
-        """The ids of all apps and pods."""
+        """Return the ids of all apps and pods."""
         return [app.id for app in (*self.marathon.apps(), *self.marathon.pods())]
 
     def reachable(self, address: str) -> str:
-        """A task's address `HOST:PORT` with the host's address in place of its name, which only the hosts may know."""
+        """Replace the host name in a task's `HOST:PORT` with that host's address from the inventory, if it is listed.
+
+        The name may resolve only inside the cluster.
+        """
         name, _, port = address.rpartition(":")
         if not self.cluster or not self.cluster.has_host(name):
             return address
@@ -205,7 +238,7 @@ class ClusterConnection(ClusterApis):
         return endpoint(self.cluster.host(name).address, int(port))
 
     def refuse_images(self, apps: Iterable[Mapping[str, Any]]) -> None:
-        """Raises RefusedError if one of these apps needs Docker, and the cluster of `mesosctl dev` has none."""
+        """Raise RefusedError if one of these apps needs Docker, but the selected `mesosctl dev` cluster has none."""
         for app in apps:
             container = app.get("container")
             if isinstance(container, dict) and container.get("docker") and self.dev and not self.dev.has_docker:
@@ -215,13 +248,15 @@ class ClusterConnection(ClusterApis):
                 )
 
     def logs(self, agent_user: str | None = None) -> TaskLogs:
-        """The output of tasks. `agent_user` is the value of --agent-user."""
+        """Return a reader for the output of tasks. `agent_user` is the value of `--agent-user`."""
         from mesosctl.inspection.apps.logs import TaskLogs
 
         return TaskLogs(self.marathon, functools.cache(lambda: self.agents(agent_user)), direct=agent_user is not None)
 
     def agents(self, user: str | None) -> Agents:
-        """The agents that the apps are on. `user` is the value of --agent-user."""
+        """Return the clients with which sandboxes are read directly on the agents. `user` is the value of
+        `--agent-user`.
+        """
         from mesosctl.clients import endpoints
         from mesosctl.clients.sandbox import AGENT_PORT, Agents
 
@@ -245,7 +280,9 @@ class ClusterConnection(ClusterApis):
 
     @functools.cached_property
     def mesos(self) -> Master:
-        """The leading master of the inventory, or else the one that Marathon uses. Raises MesosctlError."""
+        """A client of the inventory's leading master, or else of the master that Marathon uses. Raises
+        MesosctlError.
+        """
         from mesosctl.clients.master import Master
 
         if self.cluster and not self._user:
@@ -255,6 +292,7 @@ class ClusterConnection(ClusterApis):
 
     @functools.cached_property
     def _masters(self) -> list[str]:
+        """The URLs of the masters, from the inventory or else from Marathon."""
         if self.cluster:
             from mesosctl.clients import endpoints
 
@@ -266,22 +304,25 @@ class ClusterConnection(ClusterApis):
 
     @property
     def _mesos_login(self) -> Login | None:
+        """The credentials for the master: the inventory's, or else the same as for Marathon."""
         if self.cluster and not self._user:
             from mesosctl.clients import endpoints
             from mesosctl.model import Role
 
             return endpoints.login(self.cluster, Role.MASTER)
+        # Do not send in clear text a password that is otherwise protected by TLS.
         loses_tls = self.has_marathon and self.marathon.url.startswith("https:") and "http://" in self._masters[0]
         return None if loses_tls else self.login
 
     def master_forwards_password(self) -> bool:
-        """Whether an agent would see our password in a request that the master passes on."""
+        """Return whether an agent would see our password in a request that the master forwards to it."""
         return self._mesos_login is not None and not self.mesos.has_logins()
 
     def agent_of(self, instance: Instance, user: str | None) -> Callable[[], HttpServer]:
-        """Makes clients of an instance's agent: through the master, unless that cannot vouch for our login.
+        """Return a function that creates HTTP clients for the agent that runs an instance.
 
-        `user` is the value of --agent-user. Raises MesosctlError.
+        The requests go through the master if it can forward them without revealing our password. Otherwise, or with
+        `user` (the value of `--agent-user`), they go directly to the agent. Raises MesosctlError.
         """
         from mesosctl.clients import endpoints
 
@@ -295,13 +336,15 @@ class ClusterConnection(ClusterApis):
         return lambda: self._server(url, login)
 
     def agent_connector(self) -> Callable[[str], HttpServer]:
-        """Makes a client of the agent with a URL. No agent gets to see the password of --user."""
+        """Return a function that creates a client for the agent at a URL. The password of `--user` is never sent to
+        it.
+        """
         if self.cluster and not self._user:
             return self._to_agents(self.cluster)
         return lambda url: self._server(url, None)
 
     def _login_of(self, user: str, server: str) -> Login:
-        """`user` is `NAME` or `NAME:SECRET`. Raises UsageError."""
+        """Return the credentials for `NAME` or `NAME:SECRET`, asking for the password if needed. Raises UsageError."""
         from mesosctl.transport.http import Login
 
         name, _, reference = user.partition(":")
@@ -312,7 +355,7 @@ class ClusterConnection(ClusterApis):
         return Login(name, secret(reference).reveal())
 
     def _dev_url(self) -> str | None:
-        """Marathon of `mesosctl dev`, if it runs and there is no inventory."""
+        """Return the address of the Marathon of `mesosctl dev`, if that is running and no inventory can be found."""
         try:
             find_inventory(self._selection.inventory)
         except UsageError:

@@ -1,4 +1,8 @@
-"""Deployments in progress: what they lock, and what cancelling one would do."""
+"""Looks up Marathon's deployments in progress, and checks whether one can safely be replaced or cancelled.
+
+While a deployment runs, it locks the apps and pods that it changes. Marathon accepts another change to them only with
+`force`. The commands in `operations/apps` use these functions to plan such a change.
+"""
 
 from __future__ import annotations
 
@@ -14,23 +18,23 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class RunningDeployment:
-    """A deployment in progress, as far as someone who replaces it should know it."""
+    """What a user is told about a deployment in progress that their change would replace."""
 
     id: str
     version: str
-    """Also the time at which it began."""
+    """The version that it deploys. This is also the time at which it began."""
     affected: tuple[str, ...]
     by: str | None
-    """The login that began it, if Marathon remembers."""
+    """The user who started it, if Marathon still has that record."""
 
 
 def in_progress(marathon: MarathonClient, ids: Collection[str]) -> list[DeploymentAnswer]:
-    """The deployments that change one of these apps and pods."""
+    """Return the deployments that are changing any of these apps and pods."""
     return [deployment for deployment in marathon.deployments() if set(deployment.affected).intersection(ids)]
 
 
 def named(marathon: MarathonClient, name: str) -> DeploymentAnswer | None:
-    """The deployment with this id, or the one of this app or pod."""
+    """Return the deployment that has this id, or that is changing the app or pod of this name, or None."""
     matches = (
         running for running in marathon.deployments() if name == running.id or absolute(name) in running.affected
     )
@@ -38,7 +42,7 @@ def named(marathon: MarathonClient, name: str) -> DeploymentAnswer | None:
 
 
 def described(marathon: MarathonClient, ids: Collection[str]) -> tuple[RunningDeployment, ...]:
-    """Those of the deployments with these ids that are still in progress."""
+    """Return a description of each deployment with one of these ids that is still in progress."""
     return tuple(
         RunningDeployment(
             id=deployment.id, version=deployment.version, affected=deployment.affected, by=_author(marathon, deployment)
@@ -49,16 +53,21 @@ def described(marathon: MarathonClient, ids: Collection[str]) -> tuple[RunningDe
 
 
 def never_started(marathon: MarathonClient, ids: Collection[str], *, among: Collection[str]) -> bool:
-    """Whether these apps and pods are locked only by attempts to start them, which concern none but `among`."""
+    """Return whether these apps and pods are locked, but only by deployments that are still trying to start them.
+
+    Those deployments must affect nothing outside `among`, and each of their apps must be new or have no instances. `app
+    destroy` then overrides the lock without `--force`.
+    """
     locking = in_progress(marathon, ids)
     if not locking or not all(set(deployment.affected) <= set(among) for deployment in locking):
         return False
+
     changed = [id for deployment in locking for id in deployment.affected if id not in deployment.created]
     return not any(state.instances for state in look(marathon, changed).values())
 
 
 def refuse_release_of_volumes(marathon: MarathonClient, deployment: DeploymentAnswer) -> None:
-    """Raises RefusedError if undoing the deployment would destroy an app or a pod with persistent volumes."""
+    """Raise RefusedError if undoing the deployment would destroy an app or a pod that has persistent volumes."""
     for id in deployment.created:
         if specs.has_volumes(specs.current(marathon, id)):
             raise RefusedError(
@@ -69,5 +78,6 @@ def refuse_release_of_volumes(marathon: MarathonClient, deployment: DeploymentAn
 
 
 def _author(marathon: MarathonClient, deployment: DeploymentAnswer) -> str | None:
+    """Return the user who started a deployment, from the history of its first app, or None if that is unknown."""
     events = (event.answer for id in deployment.affected[:1] for event in marathon.history(id))
     return next((event.by for event in events if event.deployment == deployment.id), None)

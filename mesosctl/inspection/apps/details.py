@@ -1,4 +1,4 @@
-"""One app or pod, for `app show`."""
+"""Gathers what `mesosctl app show` prints about one app or pod, or about one of its stored versions."""
 
 from __future__ import annotations
 
@@ -19,16 +19,21 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class AppDetails:
+    """Everything that `app show` reports about one app or pod."""
+
     kind: str
+    """"app" or "pod"."""
     state: AppState
     access: AppAccess
     addresses: Mapping[str, tuple[str, ...]]
-    """Of each instance, as this machine reaches them."""
+    """The addresses of each instance by its task id, in a form that this machine can connect to."""
     excerpt: LogExcerpt | None
-    """The output of the instance that failed last, while the app keeps failing."""
+    """The last output of the instance that failed most recently. It is read only while the app keeps failing."""
     definition: Spec
     document: Document
+    """Marathon's JSON for the app or pod, as it was received."""
     queue_document: Document | None
+    """Marathon's JSON for its entry in the launch queue, if it has one."""
 
     @property
     def replaced(self) -> tuple[ReplacedTask, ...]:
@@ -37,25 +42,35 @@ class AppDetails:
 
     @property
     def may_run_twice(self) -> bool:
-        """Whether it is declared a single instance, but is replaced when its host is lost."""
+        """Whether the app is labelled as a single instance, but Marathon would replace it while its host is
+        unreachable.
+        """
         is_single = self.kind == "app" and specs.labels_of(self.definition).get(SINGLE_INSTANCE) == "true"
         return is_single and self.definition.get("unreachableStrategy") != "disabled"
 
 
 @frozen(kw_only=True)
 class StoredVersion:
+    """An earlier definition of an app or pod, which Marathon has kept."""
+
     kind: str
     definition: Spec
 
 
 def details(connection: ClusterConnection, name: str, *, with_output: bool) -> AppDetails:
-    """Raises NotFound. Reading the output of a failed instance may need its agent, so it is optional."""
+    """Return the definition, state and addresses of the app or pod `name`. Raises NotFound.
+
+    With `with_output`, the last output of a failing instance is included. That is optional because it may require a
+    connection to the instance's agent.
+    """
     marathon, shown = connection.marathon, find(connection, name)
     queue = [item for item in marathon.queue_verbatim() if item.answer.id == shown.id]
     state = specs.state_of(marathon, shown, [item.answer for item in queue])
+
     excerpt = None
     if with_output and state.failure and state.status in ("failing", "delayed"):
         excerpt = connection.logs().excerpt(state.id, state.failure.instance)
+
     return AppDetails(
         kind=shown.kind,
         state=state,
@@ -69,12 +84,12 @@ def details(connection: ClusterConnection, name: str, *, with_output: bool) -> A
 
 
 def version_names(connection: ClusterConnection, name: str) -> list[str]:
-    """The newest first. Raises NotFound."""
+    """Return the versions of an app or pod that Marathon has kept, the newest first. Raises NotFound."""
     return specs.versions(connection.marathon, find(connection, name).spec)
 
 
 def stored_version(connection: ClusterConnection, name: str, version: str) -> StoredVersion:
-    """Raises NotFound."""
+    """Return the definition that the app or pod `name` had in this version. Raises NotFound."""
     id = absolute(name)
     with suggesting(connection, id):
         try:

@@ -1,8 +1,9 @@
-"""The changes that an update makes to an app or a pod, computed with Marathon's own model.
+"""Computes what an update would change in an app or pod, as a list of fields or as a diff with secrets masked.
 
-Marathon fills in defaults and translates older forms (`docker.portMappings`, `uris` …), so it never shows an app as it
-was written. The model does the same with a definition. Marathons later than 1.5 have fields that the model does not
-know: these are compared as they are written.
+Marathon fills in defaults and translates older forms (`docker.portMappings`, `uris` …), so it never returns an app as
+the user wrote it. Both sides are therefore passed through "the model" (`shared/marathon_model`), which is the code with
+which our Marathon parses definitions. Marathon versions after 1.5 have fields that the model does not know. These are
+compared as they are written.
 """
 
 from __future__ import annotations
@@ -38,6 +39,7 @@ from mesosctl.shared.marathon_model import app_parser as forms
 Json = dict[str, Any]
 
 _VALUE_COLUMNS = 60
+"""The most characters that `format_contrast` uses for one value."""
 _KNOWN = frozenset(
     name
     for module in (fields, forms)
@@ -45,9 +47,9 @@ _KNOWN = frozenset(
     if isinstance(member, type) and issubclass(member, msgspec.Struct)
     for name in member.__struct_fields__
 )
-"""All fields of the model, also those inside others."""
+"""The names of all fields of all structs in the model of apps, including the nested ones and the older forms."""
 _FREE = ("env", "labels", "options", "secrets")
-"""Fields whose content has names of the user's."""
+"""The fields whose keys are chosen by the user, so an unknown key in them is not a field of a newer Marathon."""
 _SECRET_NAME = re.compile(r"passw|passphrase|secret|token|credential|(?<![a-z])(pass|pwd|(api)?key)(?![a-z])", re.I)
 _URL_PASSWORD = re.compile(r"(://[^/\s:@]*:)[^\s/]+(?=@)")
 
@@ -62,9 +64,9 @@ class FieldChange:
 
 
 def differences(definition: Json, app: Json, *, whole: bool = False) -> list[FieldChange]:
-    """The fields in which an app that Marathon shows differs from a definition.
+    """Return the fields that would change if `definition` were applied to `app`, which is what Marathon has now.
 
-    Those that it omits count only with `whole`.
+    With `whole`, fields that the definition omits get their defaults. Otherwise they are ignored.
     """
     before, after = _update(app, definition, whole=whole)
     names = dict.fromkeys((*after, *before))
@@ -74,23 +76,26 @@ def differences(definition: Json, app: Json, *, whole: bool = False) -> list[Fie
 
 
 def diff(app: Json, definition: Json, *, whole: bool) -> list[str]:
-    """A unified diff, in YAML, of an app before and after an update; empty if nothing changes.
+    """Return the lines of a unified diff of an app's YAML before and after an update. It is empty if nothing changes.
 
-    `whole`: fields that the definition omits get their defaults; otherwise they stay as they are.
+    With `whole`, fields that the definition omits get their defaults. Otherwise they stay as they are.
     """
     return masked_diff(app["id"], *_update(app, definition, whole=whole))
 
 
 def masked_diff(id: str, before: Any, after: Any) -> list[str]:
-    """A unified diff of two definitions in YAML, without what looks like a secret."""
+    """Return the lines of a unified diff of two definitions in YAML, with anything that looks like a secret hidden."""
     before, after = masked(before, before), masked(after, before)
     lines = difflib.unified_diff(_lines(before), _lines(after), f"{id} as it is", "as it would be", lineterm="")
     return list(lines)
 
 
 def masked(value: Any, before: Any, name: str = "") -> Any:
-    """A part of a definition without what looks like a secret, because diffs end up in the logs of CI jobs. A hidden
-    value says whether it differs from the one in `before`."""
+    """Return a copy of a definition, or of a part of one, in which anything that looks like a secret is hidden.
+
+    This matters because diffs end up in the logs of CI jobs. A string is hidden if its key, `name`, suggests a secret,
+    and so is a password in a URL. A hidden value is marked "(changed)" if it differs from its counterpart in `before`.
+    """
     if isinstance(value, dict):
         earlier = before if isinstance(before, dict) else {}
         return {key: masked(item, earlier.get(key), key) for key, item in value.items()}
@@ -99,13 +104,17 @@ def masked(value: Any, before: Any, name: str = "") -> Any:
         return [masked(item, items[number] if number < len(items) else None) for number, item in enumerate(value)]
     if not isinstance(value, str):
         return value
-    is_secret = name not in ("key", "secret") and _SECRET_NAME.search(name)  # these two are fields of Marathon
+
+    # "key" and "secret" are ordinary fields of Marathon's definitions.
+    is_secret = name not in ("key", "secret") and _SECRET_NAME.search(name)
     shown = HIDDEN if is_secret else _URL_PASSWORD.sub(rf"\1{HIDDEN}", value)
     return f"{shown} (changed)" if shown != value and before not in (None, value) else shown
 
 
 def contrast(before: object, after: object) -> tuple[str, str]:
-    """Two values of a field, shortened to fit into a line. Where they begin to differ stays visible."""
+    """Format the old and the new value of a field for one line. If they are cut, their first difference stays
+    visible.
+    """
     texts = ["not set" if value is None else json.dumps(value, ensure_ascii=False) for value in (before, after)]
     shared = sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], zip(*texts, strict=False)))
     if max(map(len, texts)) > _VALUE_COLUMNS and shared > _VALUE_COLUMNS // 2:
@@ -115,13 +124,19 @@ def contrast(before: object, after: object) -> tuple[str, str]:
 
 
 def _update(app: Json, definition: Json, *, whole: bool) -> tuple[Json, Json]:
-    """The app before and after an update, as Marathon shows it."""
+    """Return the definition of an app or pod before and after an update, both in Marathon's normalized form.
+
+    `app` is what Marathon has now, and `definition` is the update. With `whole`, fields that the update omits get their
+    defaults. Otherwise they keep their values.
+    """
     shown, given = definition_of(app), definition_of(definition)
-    role = {"role": given["role"]} if "role" in given and "role" in shown else {}  # only later Marathons store it
+    # The model ignores `role`. Compare it all the same if this Marathon is new enough to store it.
+    role = {"role": given["role"]} if "role" in given and "role" in shown else {}
     given = without_ignored("pod" if is_pod(shown) else "app", given) | role
     kept = {} if whole else shown
     if is_pod(shown):
         return _pod_update(shown, {**kept, **given, "id": shown["id"]})
+
     try:
         old = parse_app(shown)
         new = _updated(old, given, whole=whole)
@@ -130,6 +145,9 @@ def _update(app: Json, definition: Json, *, whole: bool) -> tuple[Json, Json]:
     if same_config(old, new) and old.instances == new.instances:
         new = old
     before, after = app_json(old), app_json(new)
+
+    # The model has dropped the fields of newer Marathons. Put them back as they are written: unknown fields, and known
+    # ones that differ only in an unknown field inside them.
     for name in dict.fromkeys((*shown, *given)):
         if name not in _KNOWN:
             pair = shown.get(name), given.get(name, kept.get(name))
@@ -144,32 +162,34 @@ def _update(app: Json, definition: Json, *, whole: bool) -> tuple[Json, Json]:
 
 
 def _pod_update(shown: Json, given: Json) -> tuple[Json, Json]:
-    """The same for a pod, which is always replaced as a whole."""
+    """Return a pod's normalized definition before and after an update. A pod is always replaced as a whole."""
     try:
         old = parse_pod(shown)
         network = next((joined.name for joined in old.networks if joined.name), None)
         new = parse_pod(given, network_name=network, old=old)
     except ModelError:
         return shown, given
+
     later = {name for name in shown if name not in Pod.__struct_fields__}
     before = pod_json(old) | {name: shown[name] for name in later}
     return before, pod_json(new) | {name: given[name] for name in later if name in given}
 
 
 def _updated(old: App, definition: Json, *, whole: bool) -> App:
-    """The app after an update; Marathon keeps its service ports."""
+    """Return the app after an update. As in Marathon, it keeps the service ports that it has been assigned."""
     names = [network.name for network in old.networks if network.name]
     new = update_app(old, definition, partial=not whole, network_name=names[0] if names else None)
     return keep_service_ports(old, new)
 
 
 def _later(value: Any, name: str) -> Any:
-    """The value of a field that only later Marathons know; None if it is missing or empty."""
+    """Return the parts inside `value[name]` that the model does not know, or None if there are none."""
     inside = value[name] if isinstance(value, dict) and name in value else None
     return _unknown(inside) if name not in _FREE else None
 
 
 def _unknown(value: Any) -> Any:
+    """Return a JSON value reduced to the non-empty fields that the model does not know, or None if there are none."""
     if isinstance(value, list):
         items = [_unknown(item) for item in value]
         return items if any(items) else None

@@ -1,4 +1,9 @@
-"""The versions of an app or a pod: what each one changed, who made it, and which one a rollback returns to."""
+"""Reads the history of an app or pod, for `mesosctl app history` and `mesosctl app rollback`.
+
+Marathon stores a version of the definition for each change, and names it after the time of that change. It also keeps a
+log of events, such as "changed" and "crashed". From these two, this module works out what each version changed, who
+made it, whether it failed, and which version a rollback should return to.
+"""
 
 from __future__ import annotations
 
@@ -19,33 +24,42 @@ from mesosctl.shared.marathon_model.answers.status import AppAnswer
 from mesosctl.support.frozen import frozen
 
 CHANGES = ("created", "changed", "scaled", "restarted", "rolled-back")
-"""The kinds of events that make a version."""
+"""The kinds of events that create a version."""
 _FAILURES = ("crashed", "unhealthy", "cancelled")
+"""The kinds of events that mark a version as failed."""
 
 
 @frozen(kw_only=True)
 class SpecVersion:
+    """One version of an app or pod, as a row of `app history`."""
+
     version: str
     change: str
-    """One of `CHANGES`, or "" if the version before it is no longer kept."""
+    """One of `CHANGES`, or "" if that is unknown because the preceding version is no longer kept."""
     differences: tuple[FieldChange, ...]
-    """From the version before it, each as deep in the definition as it goes, with secrets masked."""
+    """The differences from the preceding version, each with its full path such as `env.MODE`. Secrets are masked."""
     by: str | None
+    """The user who made this version, if Marathon knows."""
     failed: bool
     """Whether its instances have crashed or its deployment was cancelled."""
 
 
 @frozen(kw_only=True)
 class AppPast:
+    """The versions and the other events of an app or pod, both with the newest first."""
+
     id: str
     versions: tuple[SpecVersion, ...]
-    """The newest first, like the events."""
     events: tuple[Verbatim[EventAnswer], ...]
-    """Those that did not make a version."""
+    """The events that did not create a version, such as crashes."""
 
 
 def past_of(connection: ClusterConnection, name: str, limit: int) -> AppPast:
-    """Raises NotFound, unless Marathon remembers who destroyed it."""
+    """Return the latest `limit` versions and events of the app or pod `name`.
+
+    For one that has been destroyed, the result has only the events that Marathon still keeps. Raises NotFound if there
+    are none.
+    """
     id = absolute(name)
     try:
         history = VersionHistory(connection.marathon, find(connection, id))
@@ -59,7 +73,7 @@ def past_of(connection: ClusterConnection, name: str, limit: int) -> AppPast:
 
 
 class VersionHistory:
-    """Reads definitions as they are needed, because each takes a request."""
+    """The stored versions of one existing app or pod. Each definition takes a request, so it is fetched on demand."""
 
     def __init__(self, marathon: MarathonClient, present: ShownSpec) -> None:
         self._marathon = marathon
@@ -67,12 +81,14 @@ class VersionHistory:
         self._definitions: dict[str, Spec] = {}
         self.id = present.id
         self.names = specs.versions(marathon, present.spec)
-        """The versions, the newest first."""
+        """The names of the versions, the newest first."""
         self.events = marathon.history(self.id)
+
         self.failed = self._versions_with(*_FAILURES)
         """The versions whose instances have crashed, or whose deployment was cancelled."""
         failure = present.answer.last_task_failure if isinstance(present.answer, AppAnswer) else None
-        if failure and failure.state != "TASK_GONE":  # a host that has lost power says nothing about the version
+        # TASK_GONE does not count, because a host that has lost power says nothing about the version.
+        if failure and failure.state != "TASK_GONE":
             self.failed.add(failure.version)
 
     def _versions_with(self, *kinds: str) -> set[str]:
@@ -84,7 +100,7 @@ class VersionHistory:
         return self._definitions[version]
 
     def versions(self, limit: int) -> Iterator[SpecVersion]:
-        """The newest first."""
+        """Yield the latest `limit` versions, the newest first, each compared with the version before it."""
         made = {event.answer.version: event.answer for event in self.events if event.answer.kind in CHANGES}
         for name, earlier in list(zip(self.names, [*self.names[1:], None], strict=False))[:limit]:
             event, changed, change = made.get(name, EventAnswer()), list[FieldChange](), ""
@@ -97,8 +113,12 @@ class VersionHistory:
                     change = "scaled"
                 else:
                     change = "changed"
+
+            # A comparison cannot recognize a creation or a rollback, and the oldest version has nothing to be compared
+            # with.
             if event.kind in ("created", "rolled-back") or not change:
                 change = event.kind
+
             yield SpecVersion(
                 version=name,
                 change=change,
@@ -108,7 +128,7 @@ class VersionHistory:
             )
 
     def named(self, text: str) -> str:
-        """The one version that contains this text. Raises UsageError."""
+        """Return the name of the only version that contains `text`. Raises UsageError if there are none or several."""
         matches = [name for name in self.names if text in name]
         if len(matches) != 1:
             what = (
@@ -118,11 +138,11 @@ class VersionHistory:
         return matches[0]
 
     def previous(self) -> str:
-        """The newest version that differs from the present one in more than the number of instances.
+        """Return the newest version that differs from the present one in more than the number of instances.
 
-        Versions that failed and were then undone are skipped, so a rollback after a rollback never returns to them.
-        So are those whose deployment never finished. Volumes that a failed release has left are no difference.
-        Raises MesosctlError if there is none.
+        Versions that failed and were then undone are skipped, so a second rollback never returns to them. Versions
+        whose deployment never finished are skipped too. Volumes that a failed release has left behind do not count as a
+        difference. Raises MesosctlError if no version qualifies.
         """
         others: list[str] = []
         """The latest versions with one other definition."""
@@ -154,7 +174,11 @@ class VersionHistory:
         return others[0]
 
     def _finished_versions(self) -> Iterator[tuple[str, Spec]]:
-        """The newest first, each with the volumes that later releases have enlarged or added before they failed."""
+        """Yield the name and definition of each version whose deployment was not cancelled, the newest first.
+
+        If a later release enlarged or added volumes and then failed, its rollback has kept those volumes. They are
+        added to each earlier definition here, so that they do not look like a difference from the present one.
+        """
         unfinished = self._versions_with("cancelled")
         has_volumes = specs.has_volumes(self._present)
         grew_and_failed: list[Spec] = []
@@ -173,7 +197,10 @@ class VersionHistory:
             yield name, definition
 
     def restored(self, version: str) -> Spec:
-        """The definition of a version, with the present number of instances. Raises RefusedError."""
+        """Return the definition of a version, with the present number of instances.
+
+        Raises RefusedError if returning to it would release the app's persistent volumes.
+        """
         earlier = self.definition(version)
         if specs.has_volumes(self._present) and not specs.has_volumes(earlier):
             raise RefusedError(
@@ -183,21 +210,23 @@ class VersionHistory:
 
 
 def _in_place_of(present: Spec, other: Spec) -> Spec:
+    """Return `other` as it would be sent to replace `present`, from which it inherits the number of instances."""
     return specs.replacement(present, specs.with_instances(other, specs.instances_of(present)))
 
 
 def _same(one: Spec, other: Spec) -> bool:
-    """Whether two definitions differ at most in the number of instances."""
+    """Return whether two definitions differ at most in the number of instances."""
     one = _as_written(one)
     return not differences(_in_place_of(one, other), one, whole=True)
 
 
 def _as_written(definition: Spec) -> Spec:
+    """Return a definition without the status fields that Marathon adds and the labels that mesosctl adds."""
     return specs.without_labels(specs.definition_of(definition), *specs.OWN_LABELS)
 
 
 def _leaves(path: str, before: Any, after: Any) -> Iterator[FieldChange]:
-    """The differences of two values, such as `env.MODE` rather than `env`."""
+    """Yield the innermost differences between two JSON values, with paths such as `env.MODE` instead of `env`."""
     if isinstance(before or {}, dict) and isinstance(after or {}, dict) and (before or after):
         for name in {**(before or {}), **(after or {})}:
             yield from _leaves(f"{path}.{name}".lstrip("."), (before or {}).get(name), (after or {}).get(name))

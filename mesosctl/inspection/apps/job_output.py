@@ -1,4 +1,8 @@
-"""Follows a run of a job to its end, and passes on the output of its tasks."""
+"""Streams the stdout and stderr of a job's run, and waits for the run to finish.
+
+A job is a one-off or scheduled command that Marathon runs. Each execution is a "run", which has one task for each
+attempt. The output is polled from Marathon, and handed to a callback. The `job` commands use this module.
+"""
 
 from __future__ import annotations
 
@@ -14,18 +18,23 @@ from mesosctl.shared.marathon_model.answers.task_output import without_chatter
 from mesosctl.transport import TransportError
 
 Write = Callable[[str, str], None]
-"""Gets the name of a stream, and a piece of it."""
+"""Receives the name of a stream ("stdout" or "stderr") and the next piece of its text."""
 
 EVERY = 0.25
+"""The seconds between two polls."""
 OUTAGE_SECONDS = 120.0
-"""How long Marathon may be without a leader."""
+"""How long Marathon may be unreachable or without a leader before the command gives up."""
 _QUIET_SECONDS = 3.0
-"""A run usually waits for a moment, which needs no mention."""
+"""How long a run may wait for its first task before the reason is reported. A short wait is normal."""
 _PIECE_BYTES = 2**20
 
 
 class RunOutput:
-    """`tell` gets remarks about the run. With `lines`, a task's output begins that many lines before its end."""
+    """Copies the output of the tasks of the job `id` to `write`, and remembers how far each file has been read.
+
+    `tell` receives messages about the run, such as why it is waiting. With `lines`, the output of each task starts that
+    many lines before its current end.
+    """
 
     def __init__(
         self, jobs: JobClient, id: str, write: Write, tell: Callable[[str], None], lines: int | None = None
@@ -40,7 +49,11 @@ class RunOutput:
         self._told = ""
 
     def follow(self, run_id: str) -> RunStatus:
-        """Return the run once it has ended. Output that cannot be read is reported, and changes nothing else."""
+        """Copy the run's output until the run has finished, and return its final status.
+
+        If output cannot be read, that is reported, and the wait continues. Raises MesosctlError if Marathon does not
+        respond for `OUTAGE_SECONDS`.
+        """
         began = answered = time.monotonic()
         while True:
             try:
@@ -59,7 +72,7 @@ class RunOutput:
             time.sleep(EVERY)
 
     def copy(self, task: str) -> None:
-        """Pass on what is new in a task's files. Raises MarathonError."""
+        """Write whatever is new in a task's stdout and stderr since the last call. Raises MarathonError."""
         for name in STREAMS:
             while True:
                 offset = self._offsets.get((task, name))
@@ -70,12 +83,14 @@ class RunOutput:
                 if part.size < (offset or 0):  # the file was rotated
                     self._offsets[task, name] = 0
                     continue
+
                 self._offsets[task, name] = part.next_offset
                 self._write(name, without_chatter(part.data) if name == "stderr" else part.data)
                 if not part.data or part.next_offset >= part.size:
                     break
 
     def _copy_tasks(self, run: RunStatus) -> None:
+        """Write the new output of all the run's tasks, except for those that were already read to their end."""
         for task in run.tasks:
             if task.id in self._done:
                 continue
@@ -83,6 +98,7 @@ class RunOutput:
             try:
                 self.copy(task.id)
             except MarathonError as error:
+                # The files of a task that is still starting may not exist yet. The next poll tries again.
                 if has_ended:
                     self._tell_once(f"the output cannot be read: {error.what}")
             if has_ended:

@@ -1,4 +1,8 @@
-"""Jobs, and the runs of each as one list: active, finished and missed."""
+"""Reads Marathon's jobs and their runs, for the `job` commands that list them and show their history and output.
+
+A job is a one-off or scheduled command, and a "run" is one execution of it. Marathon reports a job's active,
+successful, failed and missed runs separately. This module merges them into one list of `ListedRun`.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,10 @@ from mesosctl.shared.marathon_model.answers.jobs import (
 
 
 class ListedRun(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
-    """Also an item of `runs` in the document of `job history`."""
+    """One run of a job, or a series of scheduled times at which it did not run.
+
+    This is also the format of the items of `runs` in the JSON output of `job history`.
+    """
 
     id: str | None = None
     """None for missed times."""
@@ -33,6 +40,7 @@ class ListedRun(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     message: str
     tasks: tuple[str, ...] = ()
     count: int = 1
+    """For missed times, how many this entry stands for."""
 
     @property
     def has_ended(self) -> bool:
@@ -44,7 +52,7 @@ def list_jobs(connection: ClusterConnection) -> list[JobStatus]:
 
 
 def job_with_runs(connection: ClusterConnection, id: str) -> JobStatus:
-    """Raises NotFound."""
+    """Return a job with its active runs and its history. Raises NotFound."""
     return JobClient(connection.marathon).job(id, "activeRuns", "history")
 
 
@@ -58,12 +66,17 @@ def copy_output(
     write: Write,
     tell: Callable[[str], None],
 ) -> None:
-    """Pass on the output of a run, by default of the last one that has any. Raises MesosctlError."""
+    """Pass the output of one of a job's runs to `write`. Without `run_id`, use the latest run that has any.
+
+    With `follow`, continue until the run has finished; a run without a task yet then qualifies too. Otherwise copy only
+    the run's last task. `lines` and `tell` are as in `RunOutput`. Raises MesosctlError.
+    """
     runs = (run for run in reversed(runs_of(job_with_runs(connection, id))) if run_id in (None, run.id))
     run = next((run for run in runs if run.tasks or (follow and not run.has_ended)), None)
     if run is None or run.id is None:
         what = f"{id} has no output for run {run_id}" if run_id else f"{id} has no output yet: no run has been launched"
         raise MesosctlError(what, fix=f"see: {connection.command(f'history {id}', 'job')}")
+
     output = RunOutput(JobClient(connection.marathon), id, write, tell, lines)
     if follow:
         output.follow(run.id)
@@ -72,7 +85,7 @@ def copy_output(
 
 
 def runs_of(job: JobStatus) -> list[ListedRun]:
-    """The oldest first. The job must have been asked for with `activeRuns` and `history`."""
+    """Return all of a job's runs, the oldest first. The job must have been fetched with `activeRuns` and `history`."""
     history = job.history or RunHistory()
     runs = [
         *map(_active, job.active_runs),
@@ -84,11 +97,12 @@ def runs_of(job: JobStatus) -> list[ListedRun]:
 
 
 def last_result(job: JobStatus) -> ListedRun | None:
+    """Return the latest run that has finished or was missed, or None."""
     return next((run for run in reversed(runs_of(job)) if run.has_ended), None)
 
 
 def trouble(job: JobStatus) -> str:
-    """Why a run waits, or else why the last one has failed or was missed. Empty if all is well."""
+    """Return why the job's current run is waiting, or else why its last run failed or was missed. "" if all is well."""
     if job.active_runs and job.active_runs[0].message:
         return job.active_runs[0].message
     last = last_result(job)

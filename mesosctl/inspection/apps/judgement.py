@@ -1,7 +1,11 @@
-"""Whether a release works: it runs, is healthy and is served, or it has failed, long before its time is up.
+"""Recognizes that a release of an app or pod has failed, long before the command's timeout would expire.
 
-Marathon measures the symptoms, and `release_failure` decides. For Apache's Marathon and our releases before 0.4, which
-measure none, the symptoms are observed here.
+A release is a deployment of new code or configuration. It works once its instances run, are healthy, and are served at
+their URLs. While a command waits for that, it passes each "snapshot" (the apps' state at one poll) to a `Judgement`.
+
+A "symptom" is a sign of trouble, such as repeated crashes or an instance that cannot be placed. Our Marathon measures
+the symptoms, and the shared function `release_failure` decides whether they amount to a failure. Apache's Marathon and
+ours before 0.4 measure none, so for them the symptoms are derived from the snapshots here.
 """
 
 from __future__ import annotations
@@ -23,25 +27,28 @@ from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, Ur
 _INTERVAL, _DELAY = 60, 15
 """Marathon's defaults for the seconds between two health checks, and before the first one that an agent runs."""
 _ABOUT_TASKS = (UrlReason.NO_TASKS, UrlReason.TASKS_UNREACHABLE)
-"""The reasons for an unserved URL that no label is to blame for."""
+"""The reasons for an unserved URL that lie with the app's tasks, and not with its labels."""
 
 
 class ReleaseFailed(DeploymentError):
+    """The release of the app or pod `id` does not work, for the reason in `failure`."""
+
     def __init__(self, id: str, failure: ReleaseFailure) -> None:
         super().__init__(f"{id} {failure.message}", fix=failure.symptom.fix or None)
         self.id = id
         self.reason = failure.message
         symptom = failure.symptom
         self.instance = Instance(symptom.task_id, "", symptom.host, agent=symptom.agent_id) if symptom.task_id else None
-        """The one whose output may explain it."""
+        """The instance whose output may explain the failure, if there is one."""
 
 
 class Judgement:
-    """Judges the snapshots of a release.
+    """Checks each snapshot of a release, and raises ReleaseFailed when waiting longer is pointless.
 
-    An instance may be unplaced, unhealthy or unserved for `patience` seconds. The health checks of `definitions` extend
-    that by their grace period. The apps in `known_unserved` have labels that ask for a URL which will not be served,
-    and the user knows.
+    An instance may be unplaced, unhealthy or unserved for `patience` seconds. The grace periods of the health checks in
+    `definitions` extend that time. `known_unserved` lists the apps whose labels request a URL that will not be served,
+    which the user already knows. `awaited_ports` returns the ports of an app that must accept connections, but do not
+    yet.
     """
 
     def __init__(
@@ -60,49 +67,64 @@ class Judgement:
         self._observer = _SymptomObserver(definitions, clock)
 
     def check(self, snapshot: Snapshot) -> None:
-        """Raises ReleaseFailed."""
+        """Raise ReleaseFailed if the symptoms of any app in this snapshot show that its release has failed."""
         observed = self._observer.symptoms(snapshot)
         if snapshot.outage:
             return
+
         for id, app in snapshot.apps.items():
-            if app.waits_for == WaitsFor.OTHER_APPS:  # its instances are still the old ones
+            # An app that is waiting for its dependencies still runs its old instances, so there is nothing to judge
+            # yet.
+            if app.waits_for == WaitsFor.OTHER_APPS:
                 continue
+
             measured = app.diagnosis.symptoms if app.diagnosis else None
             symptoms = observed[id] if measured is None else measured
             if not self.unserved(app):
                 symptoms = tuple(symptom for symptom in symptoms if symptom.kind != SymptomKind.NOT_SERVED)
             symptoms += tuple(port.symptom for port in self._awaited_ports(app) if port.symptom)
+
             checks = _health_checks(self._definitions.get(id, {}))
             grace = max((check.get("gracePeriodSeconds") or 0 for check in checks), default=0)
             if failure := release_failure(symptoms, patience=self._patience, since=snapshot.begun, grace=grace):
                 raise ReleaseFailed(id, failure)
 
     def unserved(self, app: AppState) -> list[AppUrl]:
-        """The URLs that keep the app's release from succeeding."""
+        """Return the app's URLs that are not served, and that keep its release from succeeding."""
         urls = app.required_urls(UrlState.NOT_SERVED)
         return [url for url in urls if url.reason in _ABOUT_TASKS] if app.id in self._known_unserved else urls
 
 
 def has_unservable_labels(app: AppState) -> bool:
-    """Whether it asks for a URL that no new instance would make work."""
+    """Return whether the app's labels request a URL that is not served, and that new instances would not fix."""
     return any(url.reason not in _ABOUT_TASKS for url in app.required_urls(UrlState.NOT_SERVED))
 
 
 class _SymptomObserver:
-    """Times symptoms by the snapshots in which they appear."""
+    """Derives symptoms from successive snapshots, for a Marathon that does not measure them itself.
+
+    A symptom's duration is the time since it first appeared in an unbroken series of snapshots.
+    """
 
     def __init__(self, definitions: Mapping[str, Spec], clock: Callable[[], float]) -> None:
         self._definitions = definitions
         self._clock = clock
         self._since: dict[tuple[str, ...], float] = {}
+        """When each symptom of the current snapshot first appeared. `_earlier` is the same for the previous
+        snapshot.
+        """
         self._earlier: dict[tuple[str, ...], float] = {}
         self._crashed: dict[str, set[tuple[str, str]]] = defaultdict(set)
+        """The task id and time of each crash that has been seen, by app id."""
 
     def symptoms(self, snapshot: Snapshot) -> dict[str, tuple[Symptom, ...]]:
+        """Return the symptoms of each app in the next snapshot, by app id."""
         self._earlier, self._since = self._since, {}
-        if snapshot.outage:  # a new leader needs offers and health checks again
+        # Start all durations over after an outage, because a new leader needs time for offers and health checks again.
+        if snapshot.outage:
             return {}
-        # An instance that starts or stops may make room, or let the next one be replaced.
+
+        # While any instance starts or stops, an unplaced one is no symptom: it may soon get room, or its turn.
         is_moving = any(map(_is_moving, snapshot.apps.values()))
         return {
             id: (*self._crashes(snapshot, app), *self._health(app), *self._placement(snapshot, app, is_moving))
@@ -110,10 +132,12 @@ class _SymptomObserver:
         }
 
     def _lasted(self, *symptom: str) -> float:
+        """Record that the symptom with this key is present, and return for how many seconds it has been."""
         self._since[symptom] = self._earlier.get(symptom, self._clock())
         return self._clock() - self._since[symptom]
 
     def _crashes(self, snapshot: Snapshot, app: AppState) -> Iterator[Symptom]:
+        """Yield a symptom with the number of crashes, if a task of the app has failed."""
         if not (failure := snapshot.failure(app)):
             return
         if app.diagnosis:
@@ -124,6 +148,7 @@ class _SymptomObserver:
         yield _crash_symptom(failure, crashes)
 
     def _health(self, app: AppState) -> Iterator[Symptom]:
+        """Yield a symptom for each new, running instance that has not passed its health checks."""
         checks = _health_checks(self._definitions.get(app.id, {}))
         for instance in filter(_is_unproven, app.instances if app.checked else ()):
             is_diagnosed = app.status == AppStatus.UNHEALTHY and app.cause
@@ -143,6 +168,9 @@ class _SymptomObserver:
             )
 
     def _placement(self, snapshot: Snapshot, app: AppState, is_moving: bool) -> Iterator[Symptom]:
+        """Yield a symptom if Marathon cannot place an instance of the app, and nothing is happening that may change
+        that.
+        """
         obstacle = snapshot.obstacle(app)
         cause = app.diagnosis.cause if app.diagnosis else ""
         if not obstacle or is_moving or app.status == AppStatus.UNHEALTHY or cause == "no-master":
@@ -167,10 +195,12 @@ def _crash_symptom(last: TaskFailure, crashes: int) -> Symptom:
 
 
 def _is_unproven(instance: Instance) -> bool:
+    """Return whether this is a running instance of the new version that is not known to be healthy."""
     return instance.state == "TASK_RUNNING" and not instance.outdated and instance.healthy is not True
 
 
 def _is_moving(app: AppState) -> bool:
+    """Return whether an instance of the app is starting, stopping, or waiting to become healthy or ready."""
     changing = ("TASK_STAGING", "TASK_STARTING", "TASK_KILLING")
     return app.warming_up or any(
         instance.state in changing or (app.checked and _is_unproven(instance)) for instance in app.instances
@@ -184,6 +214,9 @@ def _health_checks(spec: Spec) -> list[dict[str, Any]]:
 
 
 def _delay(check: Mapping[str, Any], instance: Instance) -> float:
-    """Marathon runs its own checks at once; an agent waits first."""
+    """Return the seconds before a health check first runs.
+
+    Marathon starts the checks that it runs itself immediately. Those that an agent runs wait for `delaySeconds`.
+    """
     is_marathons = check.get("protocol", "HTTP") in ("HTTP", "HTTPS", "TCP") and not instance.containers
     return 0.0 if is_marathons else float(check.get("delaySeconds", _DELAY))

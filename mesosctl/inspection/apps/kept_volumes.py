@@ -1,4 +1,10 @@
-"""The volumes that a way back keeps: those that a release has enlarged or added."""
+"""Keeps an app's or pod's persistent volumes when it is rolled back to an earlier definition.
+
+If a release has enlarged or added a volume, undoing that would destroy data. So a rollback deploys the earlier
+definition with the volumes as they are now, and these are called "kept". The label `KEPT_VOLUMES` records their earlier
+sizes, so that the user's file from before the release can still be applied. This module builds such definitions, and
+the messages about them.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +22,10 @@ from mesosctl.shared.marathon_model.volume_names import with_volume_names_of
 
 
 def keeping_volumes(marathon: MarathonClient, earlier: Spec, present: Spec) -> Spec:
-    """An earlier definition with the volumes that the instances have got since, as a cancellation would leave it."""
+    """Return the definition `earlier`, with the volumes that the instances have gained or that have grown since.
+
+    This is the same definition that cancelling the deployment would leave.
+    """
     old, new = _resident(earlier), _resident(present)
     if old is None or new is None or defined_sizes(old) == defined_sizes(new):
         return earlier
@@ -24,7 +33,7 @@ def keeping_volumes(marathon: MarathonClient, earlier: Spec, present: Spec) -> S
 
 
 def as_rolled_back(earlier: Spec, failed: Spec, present: Spec) -> Spec:
-    """An earlier definition with those volumes of a failed release that the present definition still has."""
+    """Return the definition `earlier`, with those volumes of the `failed` release that `present` still has."""
     old, new, now = _resident(earlier), _resident(failed), _resident(present)
     if old is None or new is None or now is None:
         return earlier
@@ -32,19 +41,21 @@ def as_rolled_back(earlier: Spec, failed: Spec, present: Spec) -> Spec:
 
 
 def has_larger_volumes(spec: Spec, earlier: Spec) -> bool:
-    """Whether a definition has enlarged or added a volume."""
+    """Return whether `spec` has enlarged or added a volume, compared with `earlier`."""
     return bool(describe_kept(earlier, spec))
 
 
 def with_volumes_of_rollbacks(written: Spec, present: Spec) -> Spec:
-    """A file's definition, with the volumes that rollbacks have kept and that it lacks.
+    """Return the definition from a user's file, `written`, with any volumes that rollbacks have kept and that it lacks.
 
-    So the file from before a failed release applies again. One that asks for less than that is left to be refused.
-    The result has the label of kept volumes only if it needs some.
+    This lets the user apply the file from before a failed release again. A volume that is even smaller than it was
+    before that release is left unchanged, so that Marathon refuses it. The result has the label `KEPT_VOLUMES` only if
+    volumes had to be enlarged or added.
     """
     floors = sizes_before(specs.labels_of(present))
     if not floors:
         return written
+
     written = specs.without_labels(written, KEPT_VOLUMES)
     old, new = _resident(present), _resident(written)
     if old is None or new is None:
@@ -58,12 +69,14 @@ def with_volumes_of_rollbacks(written: Spec, present: Spec) -> Spec:
 
 
 def describe_kept(earlier: Spec, restored: Spec) -> list[str]:
-    """A line for each volume that the restored definition has beyond the earlier one."""
+    """Return a message for each volume that is larger in `restored` than in `earlier`, or that is new in it."""
     old, new = _resident(earlier), _resident(restored)
     if old is None or new is None:
         return []
+
     sizes, is_labelled = defined_sizes(old), KEPT_VOLUMES in new.labels
-    duty = "" if is_labelled else ", which has to stay in its file"  # an earlier release of Marathon has rolled back
+    # A rollback by an older Marathon sets no label, so the user has to keep the volume in the file.
+    duty = "" if is_labelled else ", which has to stay in its file"
     return [
         _keeps(new, name, sizes.get(name, 0)) + duty
         for name, size in defined_sizes(new).items()
@@ -72,7 +85,7 @@ def describe_kept(earlier: Spec, restored: Spec) -> list[str]:
 
 
 def describe_beyond_file(written: Spec, present: Spec) -> list[str]:
-    """A line for each volume that `with_volumes_of_rollbacks` adds to a file's definition."""
+    """Return a message for each volume that `with_volumes_of_rollbacks` enlarges or adds in a file's definition."""
     if KEPT_VOLUMES not in specs.labels_of(present):
         return []
     kept = _resident(with_volumes_of_rollbacks(written, present))
@@ -89,7 +102,9 @@ def _keeps(spec: RunSpec, name: str, size_before: int) -> str:
 
 
 def describe_kept_now(marathon: MarathonClient, earlier: Spec) -> list[str]:
-    """The same for the definition that Marathon has after a rollback."""
+    """Return the messages of `describe_kept` for the definition that Marathon has now, after a rollback to
+    `earlier`.
+    """
     try:
         return describe_kept(earlier, specs.current(marathon, earlier["id"])) if specs.has_volumes(earlier) else []
     except NotFound:
@@ -102,7 +117,11 @@ def volume_names(spec: Spec) -> list[str]:
 
 
 def _with_stored_names(new: RunSpec, old: RunSpec, *, added: set[str]) -> RunSpec:
-    """A new volume at another path must not pass for an `added` one that has moved: it would not be empty."""
+    """Return `new` with its volumes named as they are in the stored definition `old`.
+
+    The volumes in `added`, which a failed release has added, are not matched. Otherwise a new volume at another path
+    could be mistaken for one of them that has moved, and would not start empty.
+    """
     if not (isinstance(old, App) and isinstance(new, App) and old.container):
         return new
     volumes = tuple(volume for volume in old.volumes if not (volume.persistent and volume.containerPath in added))
@@ -110,6 +129,9 @@ def _with_stored_names(new: RunSpec, old: RunSpec, *, added: set[str]) -> RunSpe
 
 
 def _with_volumes(spec: Spec, kept: RunSpec) -> Spec:
+    """Return the JSON definition `spec` with the volumes of `kept`, and with its labels if these record kept
+    volumes.
+    """
     labels = {"labels": kept.labels} if KEPT_VOLUMES in kept.labels else {}
     if isinstance(kept, Pod):
         return {**spec, **labels, "volumes": pod_json(kept)["volumes"]}
@@ -117,6 +139,7 @@ def _with_volumes(spec: Spec, kept: RunSpec) -> Spec:
 
 
 def _resident(spec: Spec) -> RunSpec | None:
+    """Return the parsed app or pod, or None if it has no persistent volumes or cannot be parsed."""
     if not specs.has_volumes(spec):
         return None
     parse = parse_pod if specs.is_pod(spec) else parse_app
@@ -127,10 +150,12 @@ def _resident(spec: Spec) -> RunSpec | None:
 
 
 def _existing(marathon: MarathonClient, id: str) -> VolumeSizes:
+    """Return the size of each volume that the app's instances really have, by name. The largest instance counts."""
     try:
         sites = [resident.site for resident in Residents(marathon).list() if resident.app == id and resident.site]
     except ResidentsUnsupported:
         return {}
+
     sizes: dict[str, int] = {}
     for volume in (volume for site in sites for volume in site.volumes):
         sizes[volume.path] = max(volume.size, sizes.get(volume.path, 0))

@@ -1,4 +1,4 @@
-"""All apps and pods, for `app list`."""
+"""Fetches the apps and pods that `mesosctl app list` shows, each with its state and a summary of its definition."""
 
 from __future__ import annotations
 
@@ -14,23 +14,30 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class ListedApp:
+    """One app or pod, as a row of `app list`."""
+
     state: AppState
     kind: str
     cpus: float
-    """Of one instance, like `mem`."""
+    """The CPUs of one instance. `mem` is also for one instance."""
     mem: float
     runs: str
-    """The image and the command; of a pod, its containers."""
+    """What it runs: an app's image and command, or the names of a pod's containers."""
     document: Document
+    """Marathon's JSON for it, as it was received."""
 
 
 def list_apps(connection: ClusterConnection, *, label: str | None, part: str | None) -> Sequence[ListedApp]:
-    """Those with matching labels whose id contains `part`, in Marathon's order."""
+    """Return the apps, and then the pods, that match the selector `label` and whose id contains `part`.
+
+    Either filter may be None. The order is otherwise Marathon's.
+    """
     marathon = connection.marathon
     apps = marathon.apps(label=label, id=part, embed=STATE)
     pods = [pod for pod in marathon.pods() if (part or "").lower() in pod.id]
     if label:
         pods = [pod for pod in pods if specs.has_labels(specs.labels_of(pod.spec), label)]
+
     by_id = states((*apps, *pods), marathon.queue(), marathon.deployments() if pods else ())
     return [_listed(shown, by_id[shown.id]) for shown in (*apps, *pods)]
 
@@ -42,6 +49,9 @@ def _listed(shown: ShownSpec, state: AppState) -> ListedApp:
 
 
 def _amount(spec: Spec, resource: str) -> float:
+    """Return how much of a resource one instance needs. For a pod, that is the sum of its containers and its
+    executor.
+    """
     parts = [container.get("resources") or {} for container in spec["containers"]] if specs.is_pod(spec) else [spec]
     return float(sum(part.get(resource, 0) for part in (*parts, spec.get("executorResources") or {})))
 

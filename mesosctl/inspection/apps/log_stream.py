@@ -1,4 +1,8 @@
-"""The last lines of all instances of an app, and the lines that follow, for `app logs`."""
+"""Reads the output of all instances of an app or pod for `mesosctl app logs`, like `tail` and `tail -f`.
+
+A "source" is one task whose files can be read. `logs.py` finds the sources and reads single files. This module chooses
+which sources to show, polls them, and picks up tasks that start later.
+"""
 
 from __future__ import annotations
 
@@ -14,24 +18,28 @@ from mesosctl.support.frozen import frozen
 EVERY = 1.0
 """Seconds between two checks of the files and of the instances."""
 PATIENCE = 5
-"""Attempts to read a file before the error is reported."""
+"""How many attempts in a row to read a file must fail before the error is reported."""
 _MARATHON = ""
-"""Stands for Marathon itself among the tasks whose files cannot be read."""
+"""The key under which failures to reach Marathon itself are counted, in place of a task id."""
 
 
 @frozen(kw_only=True)
 class LogLines:
+    """Some lines from one file of one task."""
+
     source: LogSource
     file_number: int
+    """The index of the file among the names that are being read."""
     lines: Sequence[str]
     needs_label: bool
-    """Whether the lines could be taken for those of another instance."""
+    """Whether the lines need a label with their source, because they could be mistaken for another instance's."""
 
 
 class LogStream:
-    """Reads the files `names` of the tasks whose id contains `part`. Yields lines, and errors that it continues after.
+    """Reads the files `names` of those tasks of the app `id` whose task id contains `part`.
 
-    Raises NotFound.
+    The methods yield lines, and also any errors after which they continue. The constructor raises NotFound if there is
+    no such app.
     """
 
     def __init__(self, logs: TaskLogs, id: str, names: Sequence[str], part: str, *, follows: bool) -> None:
@@ -41,12 +49,17 @@ class LogStream:
         self._part = part
         self._follows = follows
         self._open: dict[LogSource, list[FileTail]] = {}
+        """The readers of the sources that are being read, one for each file name."""
         self._failures: Counter[str] = Counter()
-        """Failed attempts to read the files of a task."""
+        """The number of failed attempts in a row to read each task's files, by task id."""
+
         sources = self._sources()
         self._seen = {source.task.task for source in sources}
         self._present = [source for source in sources if not source.ended]
         self._first = [*self._present, *(source for source in sources if source.crashed)] or sources[:1]
+        """The sources to begin with: the current tasks and a recently crashed one, or else the latest task that
+        exited.
+        """
 
     @property
     def is_empty(self) -> bool:
@@ -57,22 +70,25 @@ class LogStream:
         return bool(self._failures)
 
     def last(self, count: int) -> Iterator[LogLines | MesosctlError]:
-        """The last lines of each task, those of the crashed one last."""
+        """Yield the last `count` lines of each file of each task. The output of a crashed task comes at the end."""
         for source in self._first:
             try:
                 for number, reader in enumerate(self._start(source)):
                     lines = reader.last(count)
                     yield self._lines(source, number, lines if self._follows else lines + reader.end())
             except MesosctlError as error:
+                # The agent may not know a task that is still staging. When following, it is tried again later.
                 if not self._follows or not source.task.young:
                     yield explained(error)
-                if self._present and source.ended:  # its sandbox may be gone, which is not this command's failure
+                # The sandbox of an ended task may have been deleted. If others run, that does not make the command
+                # fail.
+                if self._present and source.ended:
                     self._open.pop(source, None)
                 else:
                     self._failures[source.task.task] = PATIENCE
 
     def following(self) -> Iterator[LogLines | MesosctlError]:
-        """Never ends."""
+        """Yield new lines forever, also from tasks that start later. Call `read_last_lines` first."""
         while True:
             running = None
             try:
@@ -80,6 +96,7 @@ class LogStream:
                 del self._failures[_MARATHON]
             except MesosctlError as error:
                 yield from self._once(_MARATHON, error)
+
             for source in list(self._open):
                 yield from self._more(source)
                 if running is not None and source.task.task not in running:
@@ -96,7 +113,9 @@ class LogStream:
             yield from self._once(source.task.task, error)
 
     def _open_new_tasks(self) -> set[str]:
-        """Returns the present tasks."""
+        """Start reading the tasks that have appeared since the last poll, and return the ids of all that have not
+        ended.
+        """
         sources = self._sources()
         for source in sources:
             if source.task.task not in self._seen:
@@ -112,15 +131,20 @@ class LogStream:
         return self._open[source]
 
     def _lines(self, source: LogSource, file_number: int, lines: Sequence[str]) -> LogLines:
+        """Wrap lines from a file as `LogLines`, after removing the executor's own messages from stderr."""
         is_default_stderr = self._names == STREAMS and STREAMS[file_number] == "stderr"
-        if is_default_stderr:  # a file that the user has named is shown whole
+        # If the user has asked for a file by name, it is shown unfiltered.
+        if is_default_stderr:
             lines = [line for line in lines if not is_chatter(line)]
 
         needs_label = self._follows or len(self._present) > 1 or (source.crashed and len(self._first) > 1)
         return LogLines(source=source, file_number=file_number, lines=lines, needs_label=needs_label)
 
     def _once(self, task: str, error: MesosctlError) -> Iterator[MesosctlError]:
-        """Report a problem once, and not in its first moments: an agent learns of a task later than Marathon."""
+        """Count a failure, and yield its error only when it has occurred `PATIENCE` times in a row.
+
+        The first failures are expected for a new task, because its agent learns of it later than Marathon does.
+        """
         self._failures[task] += 1
         if self._failures[task] == PATIENCE:
             yield explained(error)

@@ -1,7 +1,8 @@
-"""The output of an app's or a pod's tasks, including the one that has just crashed.
+"""Finds the tasks of an app or pod, including one that has just crashed, and reads their output.
 
-It is read through Marathon if that serves logs, so that its address and login are all that a user needs. Otherwise
-it comes from the agents.
+`app logs` uses this, and so do the commands that show why an app is failing. The output is read through Marathon if it
+can serve logs, so that a user needs only Marathon's address and credentials. Otherwise it is read from the task's
+sandbox on the agent.
 """
 
 from __future__ import annotations
@@ -22,20 +23,20 @@ from mesosctl.transport import TransportError
 
 STREAMS = ("stdout", "stderr")
 RECENT_SECONDS = 600.0
-"""For so long, a crashed task is shown next to those that run."""
+"""For how long after its crash a task's output is shown along with that of the running tasks."""
 EXCERPT_LINES = 12
 EXCERPT_COLUMNS = 300
 
 
 @frozen()
 class LogSource:
-    """A task of an app, or a container of a pod."""
+    """A task whose output can be read: an instance of an app, or one container of a pod."""
 
     task: Instance
     container: str = ""
     ended: bool = False
     crashed: bool = False
-    """Whether it is the last one that failed, and worth showing without being asked for."""
+    """Whether this is the task that failed most recently, and its output should be shown by default."""
 
     @property
     def label(self) -> str:
@@ -45,6 +46,8 @@ class LogSource:
 
 @frozen(kw_only=True)
 class FileEnd:
+    """The last lines of one file of one task."""
+
     name: str
     source: LogSource
     lines: tuple[str, ...]
@@ -52,36 +55,52 @@ class FileEnd:
 
 @frozen(kw_only=True)
 class LogExcerpt:
-    """The last lines that an instance itself has written."""
+    """The last lines that an instance has written, without the messages of its executor."""
 
     files: tuple[FileEnd, ...] = ()
     error: MesosctlError | None = None
-    """Why they cannot be read."""
+    """Why the output could not be read, if so."""
 
 
 class FileTail(Protocol):
-    """Reads a file of a task; see `Tail`."""
+    """Reads a task's file piece by piece. `Tail` does so from the agent, and `_ServedTail` through Marathon."""
 
-    def last(self, lines: int) -> list[str]: ...
+    def last(self, lines: int) -> list[str]:
+        """Return this many complete lines from the end of the file."""
+        ...
 
-    def more(self) -> list[str]: ...
+    def more(self) -> list[str]:
+        """Return the complete lines that have been added since the last call."""
+        ...
 
-    def end(self) -> list[str]: ...
+    def end(self) -> list[str]:
+        """Return the unfinished last line, if there is one."""
+        ...
 
 
 class TaskLogs:
-    """`agents` connects to the agents when they are needed. With `direct`, Marathon is not asked for files."""
+    """Lists the tasks of an app or pod, and opens their files through Marathon or on the agents.
+
+    `agents` is called to connect to the agents, only when they are needed. With `direct`, files are always read from
+    the agents.
+    """
 
     def __init__(self, marathon: MarathonClient, agents: Callable[[], Agents], *, direct: bool = False) -> None:
         self._marathon = marathon
         self._agents = agents
         self._direct = direct
         self._is_served = False
+        """Whether files are read through Marathon. `list_sources` finds that out."""
 
     def sources(self, id: str) -> list[LogSource]:
-        """The present tasks, then the ended ones from the newest. Raises NotFound."""
+        """Return the app's current tasks, followed by those that have ended, the newest first. Raises NotFound.
+
+        The task that failed last is marked as `crashed` if that was recent, if the app keeps crashing, or if it has no
+        instances.
+        """
         listed = self._marathon.log_sources(id)
         self._is_served = listed is not None and not self._direct
+
         try:
             state = specs.state_of(self._marathon, specs.shown(self._marathon, id))
         except NotFound:
@@ -98,7 +117,7 @@ class TaskLogs:
         return [_source(task, crashed=task is crashed) for task in listed]
 
     def reader(self, id: str, task: Instance, name: str) -> FileTail:
-        """A file in the sandbox of a task that `sources` has listed."""
+        """Return a reader for the file `name` in the sandbox of a task that `list_sources` has returned."""
 
         def at_agent() -> Tail:
             return Tail(self._agents().of(task), task, name)
@@ -108,7 +127,11 @@ class TaskLogs:
         )
 
     def excerpt(self, id: str, instance: Instance) -> LogExcerpt:
-        """The end of an instance's stdout and stderr: programs disagree on where their last words belong."""
+        """Return the last lines of an instance's stdout and stderr, or the error that prevents reading them.
+
+        Both are read because programs differ in where they write a fatal error. If the instance is not found, the task
+        that crashed last is used.
+        """
         try:
             sources = self.sources(id)
             tasks = [source for source in sources if source.task.task in instance.tasks]
@@ -119,13 +142,14 @@ class TaskLogs:
             return LogExcerpt(error=error)
 
     def _own_end(self, id: str, source: LogSource, name: str) -> FileEnd:
+        """Return the last few lines that the task itself has written to a file, with long lines cut."""
         reader = self.reader(id, source.task, name)
         own = own_lines([*reader.last(SEARCHED_LINES), *reader.end()])
         return FileEnd(name=name, source=source, lines=tuple(line[:EXCERPT_COLUMNS] for line in own[-EXCERPT_LINES:]))
 
 
 def explained(error: MesosctlError) -> MesosctlError:
-    """The error, with advice if it says that an agent cannot be reached."""
+    """Return the error, with advice added if it is about an agent whose host name cannot be resolved."""
     if not isinstance(error, TransportError) or error.fix or error.cause != "unresolvable":
         return error
     fix = "this file is read from the agent itself: pass -i FILE instead of --marathon, and --via-ssh if needed"
@@ -133,7 +157,11 @@ def explained(error: MesosctlError) -> MesosctlError:
 
 
 class _ServedTail:
-    """Reads through Marathon. If that refuses at first (the agents may have another login), from the agent."""
+    """Reads a task's stdout or stderr through Marathon. It implements `FileTail`.
+
+    If Marathon refuses the first request, it reads from the agent instead. That can happen when the agents require
+    different credentials.
+    """
 
     def __init__(
         self, marathon: MarathonClient, id: str, task: Instance, name: str, at_agent: Callable[[], Tail]
@@ -143,6 +171,7 @@ class _ServedTail:
         self._agent: Tail | None = None
         self._offset: int | None = None
         self._rest = ""
+        """The unfinished last line of what has been read."""
 
     def last(self, lines: int) -> list[str]:
         try:
@@ -151,8 +180,10 @@ class _ServedTail:
             return self._instead(refusal, lambda tail: tail.last(lines))
 
     def more(self) -> list[str]:
+        """Return the complete lines that have been added since the last call. Raises MarathonError."""
         if self._agent:
             return self._agent.more()
+
         lines: list[str] = []
         while True:
             try:
@@ -160,9 +191,11 @@ class _ServedTail:
             except MarathonError as refusal:
                 if self._offset is None:
                     return self._instead(refusal, Tail.more)
+                # Do not lose what has been read. If the error persists, the next call raises it.
                 if lines:
                     return lines
                 raise
+
             if part.size < (self._offset or 0):  # the file was rotated
                 self._offset, self._rest = 0, ""
                 continue
@@ -177,11 +210,15 @@ class _ServedTail:
         return [rest] if rest else []
 
     def _lines(self, part: LogPart) -> list[str]:
+        """Advance past a piece of the file, and return the lines that it completes."""
         self._offset = part.next_offset
         *lines, self._rest = (self._rest + part.data).split("\n")
         return lines
 
     def _instead(self, refusal: MarathonError, read: Callable[[Tail], list[str]]) -> list[str]:
+        """Switch to reading from the agent, and return the result of `read`. If that fails too, raise Marathon's
+        error.
+        """
         try:
             tail = self._at_agent()
             lines = read(tail)
@@ -192,6 +229,7 @@ class _ServedTail:
 
 
 def _present(state: AppState) -> list[LogSource]:
+    """Return a source for each task of the app's instances. A pod's task ids contain the names of its containers."""
     return [
         LogSource(
             Instance(task, instance.state, instance.host, agent=instance.agent, since=instance.since),

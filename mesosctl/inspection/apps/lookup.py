@@ -1,4 +1,4 @@
-"""Finds the app or pod that a user has named, and suggests one if there is none."""
+"""Finds the app or pod that a user has named in a command, and suggests similar ids if it does not exist."""
 
 from __future__ import annotations
 
@@ -15,38 +15,44 @@ from mesosctl.inspection.apps.connection import ClusterConnection
 
 __all__ = ["absolute", "find", "suggesting"]
 _MOST = 5
+"""The most ids that one suggestion lists."""
 
 
 def find(connection: ClusterConnection, name: str) -> ShownSpec:
-    """Raises NotFound."""
+    """Return the app or pod `name` as Marathon shows it. Raises NotFound, with a suggestion."""
     with suggesting(connection, absolute(name)):
         return specs.shown(connection.marathon, absolute(name))
 
 
 @contextmanager
 def suggesting(connection: ClusterConnection, id: str) -> Iterator[None]:
-    """Adds the ids that may have been meant to a NotFound about this one."""
+    """Catch a NotFound about the app or pod `id`, and raise it again with the ids that the user may have meant."""
     try:
         yield
     except NotFound as error:
-        if error.fix:  # the server is not a Marathon
+        # The error already has advice, because the server is not a Marathon.
+        if error.fix:
             raise
         try:
             ids = connection.ids()
         except MesosctlError:
             raise error from None
-        if id in ids:  # something else is missing, such as a version
+        # The app exists, so something else is missing, such as a version.
+        if id in ids:
             raise
         fix = _suggestion(id, ids) or f"see: {connection.command('list')}"
         raise NotFound(error.what, where=error.where, fix=fix) from None
 
 
 def _suggestion(id: str, ids: Sequence[str]) -> str:
+    """Return advice for an id that is not among `ids`: the members of the group of that name, similar ids, or ""."""
     import difflib  # commands that find their app start faster without it
 
     if members := [other for other in ids if other.startswith(f"{id}/")]:
         more = f" and {len(members) - _MOST} more" if len(members) > _MOST else ""
         return f"{id} is a group, which contains {', '.join(members[:_MOST])}{more}"
+
+    # Prefer ids whose last part is the same or similar, since the user may only have left out the group.
     names = {posixpath.basename(other) for other in ids}
     name = posixpath.basename(id)
     near_names = [name] if name in names else difflib.get_close_matches(name, names, 1, 0.7)
