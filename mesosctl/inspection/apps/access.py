@@ -127,17 +127,17 @@ def _access_before_overviews(marathon: MarathonClient, cluster: DeclaredCluster 
         urls = [url for route in ingress.routes for url in _intended_urls(id, route, facts, cluster)]
         warnings += [AppWarning(code=WarningCode.INGRESS_LABEL, message=text) for text in ingress.problems.get(id, ())]
 
-    listed = marathon.names(id) if not cluster or cluster.with_role(Role.NAMES) else None
-    named = listed.apps.get(id) if listed and (cluster or listed.attached) else None
-    if named:
-        warnings += [AppWarning(code=WarningCode.NAME, message=text) for text in named.problems]
+    names_answer = marathon.names(id) if not cluster or cluster.with_role(Role.NAMES) else None
+    app_names = names_answer.apps.get(id) if names_answer and (cluster or names_answer.attached) else None
+    if app_names:
+        warnings += [AppWarning(code=WarningCode.NAME, message=text) for text in app_names.problems]
 
     warnings += [_old_secret_warning(id, names) for names in old_values(marathon, [id]).values()]
     return AppAccess(
         urls=tuple(urls),
         trial=_trial(cluster, urls),
-        names=tuple(f"{name}.{DOMAIN}" for name in named.names) if named else (),
-        vips=tuple(f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in named.vips) if named else (),
+        names=tuple(f"{name}.{DOMAIN}" for name in app_names.names) if app_names else (),
+        vips=tuple(f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in app_names.vips) if app_names else (),
         warnings=tuple(warnings),
     )
 
@@ -219,5 +219,8 @@ def _is_certified(cluster: DeclaredCluster, name: str) -> bool:
     settings = cluster.settings(Ingress)
     if settings.acme and may_order(name, settings.acme.domains):
         return False
-    hosts = (own for host in cluster.with_role(Role.INGRESS) for own in host.aliases)
-    return not {name, f"*.{name.partition('.')[2]}"}.isdisjoint((*settings.domains, *hosts))
+
+    hosts = (alias for host in cluster.with_role(Role.INGRESS) for alias in host.aliases)
+    # A wildcard in a certificate stands for exactly one label of the name.
+    wildcard = f"*.{name.partition('.')[2]}"
+    return not {name, wildcard}.isdisjoint((*settings.domains, *hosts))

@@ -43,11 +43,11 @@ class MarathonSelection:
 
     def arguments(self) -> list[str]:
         """Return these options as command-line arguments, except those whose value the environment already provides."""
-        given = {"-m": self.url, "-i": self.inventory, "-u": self.user, "--ca-file": self.ca_file}
-        implied = {"-u": os.environ.get("MESOSCTL_USER"), "--ca-file": os.environ.get("MESOSCTL_CA_FILE")}
+        values = {"-m": self.url, "-i": self.inventory, "-u": self.user, "--ca-file": self.ca_file}
+        from_environment = {"-u": os.environ.get("MESOSCTL_USER"), "--ca-file": os.environ.get("MESOSCTL_CA_FILE")}
         words: list[str] = []
-        for option, value in given.items():
-            if value and str(value) != implied.get(option):
+        for option, value in values.items():
+            if value and str(value) != from_environment.get(option):
                 words += [option, str(value)]
         return [*words, "--via-ssh"] if self.via_ssh else words
 
@@ -163,8 +163,8 @@ class ClusterConnection(ClusterApis):
         self.cluster = current
         if self._user is None:
             self.login = endpoints.login(current)
-        successors = dict(zip(endpoints.logins(former, url), endpoints.logins(current, url), strict=True))
-        return self._server(url, login and successors.get(login, login))
+        new_logins = dict(zip(endpoints.logins(former, url), endpoints.logins(current, url), strict=True))
+        return self._server(url, login and new_logins.get(login, login))
 
     def require_inventory(self) -> DeclaredCluster:
         """Return the inventory's cluster. If there is none, raise a UsageError that explains how to select one."""
@@ -241,7 +241,8 @@ class ClusterConnection(ClusterApis):
         """Raise RefusedError if one of these apps needs Docker, but the selected `mesosctl dev` cluster has none."""
         for app in apps:
             container = app.get("container")
-            if isinstance(container, dict) and container.get("docker") and self.dev and not self.dev.has_docker:
+            needs_docker = isinstance(container, dict) and container.get("docker")
+            if needs_docker and self.dev and not self.dev.has_docker:
                 raise RefusedError(
                     f"{app['id']} needs Docker, which was not available when `mesosctl dev` started",
                     fix="check that `docker ps` works for this user, then start `mesosctl dev` again",

@@ -63,22 +63,22 @@ def details(connection: ClusterConnection, name: str, *, with_output: bool) -> A
     With `with_output`, the last output of a failing instance is included. That is optional because it may require a
     connection to the instance's agent.
     """
-    marathon, shown = connection.marathon, find(connection, name)
-    queue = [item for item in marathon.queue_verbatim() if item.answer.id == shown.id]
-    state = specs.state_of(marathon, shown, [item.answer for item in queue])
+    marathon, workload = connection.marathon, find(connection, name)
+    queue = [item for item in marathon.queue_verbatim() if item.answer.id == workload.id]
+    state = specs.state_of(marathon, workload, [item.answer for item in queue])
 
     excerpt = None
     if with_output and state.failure and state.status in ("failing", "delayed"):
         excerpt = connection.logs().excerpt(state.id, state.failure.instance)
 
     return AppDetails(
-        kind=shown.kind,
+        kind=workload.kind,
         state=state,
-        access=access_of(marathon, connection.cluster, shown.id),
+        access=access_of(marathon, connection.cluster, workload.id),
         addresses={instance.task: tuple(map(connection.reachable, instance.addresses)) for instance in state.instances},
         excerpt=excerpt,
-        definition={name: value for name, value in specs.definition_of(shown.spec).items() if name != "id"},
-        document=shown.document,
+        definition={name: value for name, value in specs.definition_of(workload.spec).items() if name != "id"},
+        document=workload.document,
         queue_document=queue[0].document if queue else None,
     )
 

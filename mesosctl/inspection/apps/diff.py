@@ -116,9 +116,9 @@ def contrast(before: object, after: object) -> tuple[str, str]:
     visible.
     """
     texts = ["not set" if value is None else json.dumps(value, ensure_ascii=False) for value in (before, after)]
-    shared = sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], zip(*texts, strict=False)))
-    if max(map(len, texts)) > _VALUE_COLUMNS and shared > _VALUE_COLUMNS // 2:
-        texts = [f"…{text[shared - _VALUE_COLUMNS // 3 :]}" for text in texts]
+    common_prefix_length = sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], zip(*texts, strict=False)))
+    if max(map(len, texts)) > _VALUE_COLUMNS and common_prefix_length > _VALUE_COLUMNS // 2:
+        texts = [f"…{text[common_prefix_length - _VALUE_COLUMNS // 3 :]}" for text in texts]
     first, second = (text if len(text) <= _VALUE_COLUMNS else f"{text[: _VALUE_COLUMNS - 1]}…" for text in texts)
     return first, second
 
@@ -129,30 +129,35 @@ def _update(app: Json, definition: Json, *, whole: bool) -> tuple[Json, Json]:
     `app` is what Marathon has now, and `definition` is the update. With `whole`, fields that the update omits get their
     defaults. Otherwise they keep their values.
     """
-    shown, given = definition_of(app), definition_of(definition)
+    current, requested = definition_of(app), definition_of(definition)
     # The model ignores `role`. Compare it all the same if this Marathon is new enough to store it.
-    role = {"role": given["role"]} if "role" in given and "role" in shown else {}
-    given = without_ignored("pod" if is_pod(shown) else "app", given) | role
-    kept = {} if whole else shown
-    if is_pod(shown):
-        return _pod_update(shown, {**kept, **given, "id": shown["id"]})
+    role = {"role": requested["role"]} if "role" in requested and "role" in current else {}
+    requested = without_ignored("pod" if is_pod(current) else "app", requested) | role
+    kept = {} if whole else current
+    if is_pod(current):
+        return _pod_update(current, {**kept, **requested, "id": current["id"]})
 
     try:
-        old = parse_app(shown)
-        new = _updated(old, given, whole=whole)
-    except ModelError:  # a later Marathon may take it
-        return shown, {**kept, **given}
+        old = parse_app(current)
+        new = _updated(old, requested, whole=whole)
+    except ModelError:
+        # A newer Marathon may accept what the model rejects, so compare the definitions as they are written.
+        return current, {**kept, **requested}
     if same_config(old, new) and old.instances == new.instances:
         new = old
     before, after = app_json(old), app_json(new)
 
     # The model has dropped the fields of newer Marathons. Put them back as they are written: unknown fields, and known
     # ones that differ only in an unknown field inside them.
-    for name in dict.fromkeys((*shown, *given)):
+    for name in dict.fromkeys((*current, *requested)):
         if name not in _KNOWN:
-            pair = shown.get(name), given.get(name, kept.get(name))
-        elif name in given and before.get(name) == after.get(name) and _later(given, name) != _later(shown, name):
-            pair = shown.get(name), given[name]
+            pair = current.get(name), requested.get(name, kept.get(name))
+        elif (
+            name in requested
+            and before.get(name) == after.get(name)
+            and _later(requested, name) != _later(current, name)
+        ):
+            pair = current.get(name), requested[name]
         else:
             continue
         for side, value in zip((before, after), pair, strict=True):
@@ -161,18 +166,18 @@ def _update(app: Json, definition: Json, *, whole: bool) -> tuple[Json, Json]:
     return before, after
 
 
-def _pod_update(shown: Json, given: Json) -> tuple[Json, Json]:
+def _pod_update(current: Json, requested: Json) -> tuple[Json, Json]:
     """Return a pod's normalized definition before and after an update. A pod is always replaced as a whole."""
     try:
-        old = parse_pod(shown)
+        old = parse_pod(current)
         network = next((joined.name for joined in old.networks if joined.name), None)
-        new = parse_pod(given, network_name=network, old=old)
+        new = parse_pod(requested, network_name=network, old=old)
     except ModelError:
-        return shown, given
+        return current, requested
 
-    later = {name for name in shown if name not in Pod.__struct_fields__}
-    before = pod_json(old) | {name: shown[name] for name in later}
-    return before, pod_json(new) | {name: given[name] for name in later if name in given}
+    unknown_fields = {name for name in current if name not in Pod.__struct_fields__}
+    before = pod_json(old) | {name: current[name] for name in unknown_fields}
+    return before, pod_json(new) | {name: requested[name] for name in unknown_fields if name in requested}
 
 
 def _updated(old: App, definition: Json, *, whole: bool) -> App:

@@ -101,13 +101,15 @@ class VersionHistory:
 
     def versions(self, limit: int) -> Iterator[SpecVersion]:
         """Yield the latest `limit` versions, the newest first, each compared with the version before it."""
-        made = {event.answer.version: event.answer for event in self.events if event.answer.kind in CHANGES}
+        events_by_version = {
+            event.answer.version: event.answer for event in self.events if event.answer.kind in CHANGES
+        }
         for name, earlier in list(zip(self.names, [*self.names[1:], None], strict=False))[:limit]:
-            event, changed, change = made.get(name, EventAnswer()), list[FieldChange](), ""
+            event, changed_fields, change = events_by_version.get(name, EventAnswer()), list[FieldChange](), ""
             if earlier:
                 before, after = _as_written(self.definition(earlier)), _as_written(self.definition(name))
-                changed = list(_leaves("", masked(before, before), masked(after, before)))
-                if not changed:
+                changed_fields = list(_leaves("", masked(before, before), masked(after, before)))
+                if not changed_fields:
                     change = "restarted"
                 elif _same(before, after):
                     change = "scaled"
@@ -122,7 +124,7 @@ class VersionHistory:
             yield SpecVersion(
                 version=name,
                 change=change,
-                differences=() if change == "created" else tuple(changed),
+                differences=() if change == "created" else tuple(changed_fields),
                 by=event.by,
                 failed=name in self.failed,
             )
@@ -144,34 +146,40 @@ class VersionHistory:
         whose deployment never finished are skipped too. Volumes that a failed release has left behind do not count as a
         difference. Raises MesosctlError if no version qualifies.
         """
-        others: list[str] = []
-        """The latest versions with one other definition."""
         # Marathon may still have versions of an app with the same id that was destroyed.
         created = max(self._versions_with("created"), default="")
         never_worked: list[Spec] = []
-        other: Spec = {}
+        # The consecutive versions, the newest first, that share the definition which is the best candidate so far.
+        candidates: list[str] = []
+        candidate_definition: Spec = {}
+
         for name, definition in self._finished_versions():
             if name < created:
                 break
+
+            # A rollback suspends a new app whose first release has failed, so that definition has never worked.
             if specs.is_suspended_by_rollback(definition):
                 never_worked.append(definition)
             if any(_same(suspended, definition) for suspended in never_worked):
                 continue
+
             if _same(self._present, definition):
-                if others and not self.failed.intersection(others):
+                if candidates and not self.failed.intersection(candidates):
                     break
-                others = []
-            elif others and not _same(other, definition):
+                # Any candidates have failed and were undone by a return to this definition. Look further back.
+                candidates = []
+            elif candidates and not _same(candidate_definition, definition):
                 break
             else:
-                others.append(name)
-                other = definition
-        if not others:
+                candidates.append(name)
+                candidate_definition = definition
+
+        if not candidates:
             raise MesosctlError(
                 f"{self.id} has no previous version to roll back to",
                 fix=f"scalings, restarts and releases that failed do not count; see: mesosctl app history {self.id}",
             )
-        return others[0]
+        return candidates[0]
 
     def _finished_versions(self) -> Iterator[tuple[str, Spec]]:
         """Yield the name and definition of each version whose deployment was not cancelled, the newest first.
@@ -214,10 +222,10 @@ def _in_place_of(present: Spec, other: Spec) -> Spec:
     return specs.replacement(present, specs.with_instances(other, specs.instances_of(present)))
 
 
-def _same(one: Spec, other: Spec) -> bool:
+def _same(first: Spec, second: Spec) -> bool:
     """Return whether two definitions differ at most in the number of instances."""
-    one = _as_written(one)
-    return not differences(_in_place_of(one, other), one, whole=True)
+    first = _as_written(first)
+    return not differences(_in_place_of(first, second), first, whole=True)
 
 
 def _as_written(definition: Spec) -> Spec:
@@ -227,9 +235,12 @@ def _as_written(definition: Spec) -> Spec:
 
 def _leaves(path: str, before: Any, after: Any) -> Iterator[FieldChange]:
     """Yield the innermost differences between two JSON values, with paths such as `env.MODE` instead of `env`."""
-    if isinstance(before or {}, dict) and isinstance(after or {}, dict) and (before or after):
-        for name in {**(before or {}), **(after or {})}:
-            yield from _leaves(f"{path}.{name}".lstrip("."), (before or {}).get(name), (after or {}).get(name))
+    # A missing or empty value counts as an empty mapping, so that each added or removed key is listed.
+    before_fields, after_fields = before or {}, after or {}
+    are_mappings = isinstance(before_fields, dict) and isinstance(after_fields, dict)
+    if are_mappings and (before or after):
+        for name in {**before_fields, **after_fields}:
+            yield from _leaves(f"{path}.{name}".lstrip("."), before_fields.get(name), after_fields.get(name))
     elif isinstance(before, list) and isinstance(after, list) and len(before) == len(after):
         for number, pair in enumerate(zip(before, after, strict=True)):
             yield from _leaves(f"{path}.{number}", *pair)

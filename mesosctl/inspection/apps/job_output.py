@@ -54,20 +54,20 @@ class RunOutput:
         If output cannot be read, that is reported, and the wait continues. Raises MesosctlError if Marathon does not
         respond for `OUTAGE_SECONDS`.
         """
-        began = answered = time.monotonic()
+        began_at = answered_at = time.monotonic()
         while True:
             try:
                 run = self._jobs.run(self._id, run_id)
                 self._copy_tasks(run)
-                answered = time.monotonic()
+                answered_at = time.monotonic()
             except (TransportError, Unavailable) as error:
-                if time.monotonic() - answered > OUTAGE_SECONDS:
+                if time.monotonic() - answered_at > OUTAGE_SECONDS:
                     what = f"lost contact with Marathon, so the result of run {run_id} is unknown: {error.what}"
                     raise MesosctlError(what, fix=f"see `mesosctl job history {self._id}`") from None
             else:
                 if run.completed_at:
                     return run
-                if run.message and (run.tasks or answered - began > _QUIET_SECONDS):
+                if run.message and (run.tasks or answered_at - began_at > _QUIET_SECONDS):
                     self._tell_once(run.message)
             time.sleep(EVERY)
 

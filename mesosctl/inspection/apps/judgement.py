@@ -173,8 +173,12 @@ class _SymptomObserver:
         """
         obstacle = snapshot.obstacle(app)
         cause = app.diagnosis.cause if app.diagnosis else ""
-        if not obstacle or is_moving or app.status == AppStatus.UNHEALTHY or cause == "no-master":
+        if not obstacle or is_moving:
             return
+        # In these two cases, the app is held up by something other than a lack of room.
+        if app.status == AppStatus.UNHEALTHY or cause == "no-master":
+            return
+
         fix = ""
         if app.outdated and cause in ("resources", "ports", "no-offers"):
             fix = "request fewer resources, add an agent, or let old instances stop first: lower minimumHealthCapacity"

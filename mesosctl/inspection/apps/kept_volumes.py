@@ -52,8 +52,8 @@ def with_volumes_of_rollbacks(written: Spec, present: Spec) -> Spec:
     before that release is left unchanged, so that Marathon refuses it. The result has the label `KEPT_VOLUMES` only if
     volumes had to be enlarged or added.
     """
-    floors = sizes_before(specs.labels_of(present))
-    if not floors:
+    earlier_sizes = sizes_before(specs.labels_of(present))
+    if not earlier_sizes:
         return written
 
     written = specs.without_labels(written, KEPT_VOLUMES)
@@ -61,11 +61,15 @@ def with_volumes_of_rollbacks(written: Spec, present: Spec) -> Spec:
     if old is None or new is None:
         return written
 
-    named = _with_stored_names(new, old, added={name for name, floor in floors.items() if not floor})
-    asked = defined_sizes(named)
-    allowed = {name for name, floor in floors.items() if asked.get(name, 0) >= floor}
-    kept = with_kept_volumes(named, old, {name: size for name, size in defined_sizes(old).items() if name in allowed})
-    return written if kept == named else _with_volumes(written, kept)
+    requested = _with_stored_names(
+        new, old, added={name for name, earlier_size in earlier_sizes.items() if not earlier_size}
+    )
+    requested_sizes = defined_sizes(requested)
+    keepable = {name for name, earlier_size in earlier_sizes.items() if requested_sizes.get(name, 0) >= earlier_size}
+    kept = with_kept_volumes(
+        requested, old, {name: size for name, size in defined_sizes(old).items() if name in keepable}
+    )
+    return written if kept == requested else _with_volumes(written, kept)
 
 
 def describe_kept(earlier: Spec, restored: Spec) -> list[str]:
@@ -76,9 +80,9 @@ def describe_kept(earlier: Spec, restored: Spec) -> list[str]:
 
     sizes, is_labelled = defined_sizes(old), KEPT_VOLUMES in new.labels
     # A rollback by an older Marathon sets no label, so the user has to keep the volume in the file.
-    duty = "" if is_labelled else ", which has to stay in its file"
+    reminder = "" if is_labelled else ", which has to stay in its file"
     return [
-        _keeps(new, name, sizes.get(name, 0)) + duty
+        _keeps(new, name, sizes.get(name, 0)) + reminder
         for name, size in defined_sizes(new).items()
         if size > sizes.get(name, 0)
     ]
@@ -145,7 +149,8 @@ def _resident(spec: Spec) -> RunSpec | None:
     parse = parse_pod if specs.is_pod(spec) else parse_app
     try:
         return parse(specs.definition_of(spec))
-    except ModelError:  # a definition of Apache's Marathon, whose volumes never change
+    except ModelError:
+        # This is a definition of Apache's Marathon, whose volumes never change.
         return None
 
 

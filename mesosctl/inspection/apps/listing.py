@@ -38,8 +38,8 @@ def list_apps(connection: ClusterConnection, *, label: str | None, part: str | N
     if label:
         pods = [pod for pod in pods if specs.has_labels(specs.labels_of(pod.spec), label)]
 
-    by_id = states((*apps, *pods), marathon.queue(), marathon.deployments() if pods else ())
-    return [_listed(shown, by_id[shown.id]) for shown in (*apps, *pods)]
+    states_by_id = states((*apps, *pods), marathon.queue(), marathon.deployments() if pods else ())
+    return [_listed(workload, states_by_id[workload.id]) for workload in (*apps, *pods)]
 
 
 def _listed(shown: ShownSpec, state: AppState) -> ListedApp:

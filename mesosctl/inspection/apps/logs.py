@@ -106,12 +106,16 @@ class TaskLogs:
         except NotFound:
             if not listed:
                 raise
-            return [_source(task, crashed=False) for task in listed]  # it was destroyed, perhaps by a rollback
+            # The app was destroyed, perhaps by a rollback, but Marathon still knows its tasks.
+            return [_source(task, crashed=False) for task in listed]
+
         failure = state.failure
         is_worth_showing = failure and (state.crash_loop or not state.instances or failure.age < RECENT_SECONDS)
         if listed is None:
+            # This Marathon does not serve logs. The only ended task that it reports is the last one that failed.
             ended = [LogSource(failure.instance, "", True, bool(is_worth_showing))] if failure and failure.agent else []
             return [*_present(state), *ended]
+
         failed = (task for task in listed if task.ended and failure and failure.task in (task.task_id, task.instance))
         crashed = next(failed, None) if is_worth_showing else None
         return [_source(task, crashed=task is crashed) for task in listed]
@@ -144,8 +148,10 @@ class TaskLogs:
     def _own_end(self, id: str, source: LogSource, name: str) -> FileEnd:
         """Return the last few lines that the task itself has written to a file, with long lines cut."""
         reader = self.reader(id, source.task, name)
-        own = own_lines([*reader.last(SEARCHED_LINES), *reader.end()])
-        return FileEnd(name=name, source=source, lines=tuple(line[:EXCERPT_COLUMNS] for line in own[-EXCERPT_LINES:]))
+        task_lines = own_lines([*reader.last(SEARCHED_LINES), *reader.end()])
+        return FileEnd(
+            name=name, source=source, lines=tuple(line[:EXCERPT_COLUMNS] for line in task_lines[-EXCERPT_LINES:])
+        )
 
 
 def explained(error: MesosctlError) -> MesosctlError:
@@ -230,14 +236,13 @@ class _ServedTail:
 
 def _present(state: AppState) -> list[LogSource]:
     """Return a source for each task of the app's instances. A pod's task ids contain the names of its containers."""
-    return [
-        LogSource(
-            Instance(task, instance.state, instance.host, agent=instance.agent, since=instance.since),
-            task.removeprefix(f"{instance.task}.").partition(".")[0] if instance.containers else "",
-        )
-        for instance in state.instances
-        for task in instance.tasks
-    ]
+    sources: list[LogSource] = []
+    for instance in state.instances:
+        for task_id in instance.tasks:
+            task = Instance(task_id, instance.state, instance.host, agent=instance.agent, since=instance.since)
+            container = task_id.removeprefix(f"{instance.task}.").partition(".")[0] if instance.containers else ""
+            sources.append(LogSource(task, container))
+    return sources
 
 
 def _source(listed: LogSourceAnswer, *, crashed: bool) -> LogSource:
