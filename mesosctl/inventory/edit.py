@@ -1,7 +1,11 @@
-"""The changes that commands make to an inventory file. Its form, comments, order and layout stay.
+"""The edits that commands make to an inventory file, such as removing a host, while keeping its comments and layout.
 
-The functions return the new content. They raise RefusedError, with what to do by hand, if the file cannot be edited
-safely, or if the result would not be a valid cluster.
+The functions `with_…` and `without_…` return the new content, and `write` saves it. They raise RefusedError, with
+instructions for editing by hand, if the file cannot be edited safely or would no longer be a valid cluster.
+
+An inventory gives its hosts either in lists by role, such as `masters: [10.0.0.11]`, or in the mapping `hosts`. It may
+also have `host_settings`, whose entries are for one host or for a named "set" of hosts. The edits keep the form that
+the file has.
 """
 
 from __future__ import annotations
@@ -34,18 +38,24 @@ from mesosctl.support.text import decoded, utf16
 _NAME_KEYS = ("name", "cluster")
 _SCHEMES = ("http", "https", "ftp")
 _KEY_FILE = ("key", "passphrase", "config")
+"""The keys of `ssh` that say which key file and SSH configuration to use."""
 _OF_ACCOUNT = ("user", "password", "sudo", "sudo_password")
 
 
 def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
-    """The inventory without a host. `data` is its content if that is not in the file yet."""
+    """Return the inventory without a host, which is removed from all lists, sets and settings.
+
+    Pass `data` to continue from content that has not been written to the file yet.
+    """
     data = read(path) if data is None else data
     cluster = _cluster(path, data)
     host, document = cluster.host(name), Document(data)
+
     where = f"from its lists and from {host_settings.KEY}" if document.value((host_settings.KEY,)) else "from its lists"
     if not cluster.origins.has_lists:
         lines = document.line_numbers(("hosts", name))
         where = f"in lines {lines[0]} to {lines[-1]}"
+
     with _or_by_hand(path, f"delete the host {name} {where}, then bootstrap"):
         mentions = (*_lists(document), *_sets(document))
         document = document.with_items(dict.fromkeys(mentions, _replacing(host, lambda entry: [])))
@@ -69,10 +79,10 @@ def with_successor(
     user: str | None = None,
     port: int | None = None,
 ) -> bytes:
-    """The inventory with a new host that has the roles and settings of an old one.
+    """Return the inventory with a host named `new`, at `address`, that has the roles and settings of the host `old`.
 
-    The new host comes in the place of the old one, or after it with `keep`. It gets the `zookeeper_id` if the old one
-    has that key. In lists, `user` and `port` replace those of the old host.
+    With `keep`, the new host is added after the old one. Otherwise it replaces it. It gets `zookeeper_id` if the old
+    host has that key. In lists, `user` and `port` replace the old host's SSH user and port.
     """
     data = read(path) if data is None else data
     cluster = _cluster(path, data)
@@ -80,11 +90,13 @@ def with_successor(
 
     def in_list(item: str) -> str:
         entry = host_entry.parse(item)
-        inherited_port = None if host.ssh.address else entry.port  # a forwarded one leads only to the old host
+        # A forwarded SSH port leads only to the old host, so the new one does not inherit it.
+        inherited_port = None if host.ssh.address else entry.port
         login = entry._replace(user=user or entry.user, port=port or inherited_port)
         return host_entry.text(login._replace(address=address, name=None if new == name_of(address) else new))
 
     def in_set(item: str) -> str:
+        """Return the new host's name if `item` is the old host's name, or else the new address."""
         return new if item == host.name else address
 
     def succeeded(successor: Callable[[str], str]) -> ItemChange:
@@ -105,9 +117,10 @@ def with_successor(
 
 
 def with_member(path: Path, data: bytes, member: Member, peer: Host | None = None) -> bytes:
-    """The inventory with a host that was deleted from it, as the cluster's record describes it.
+    """Return the inventory with a deleted host put back, from what the cluster record says about it.
 
-    The record has no keys and passwords, and may have a colleague's account. So the host gets the login of `peer`.
+    The record, which the servers keep, has no SSH keys or passwords, and may have the account of a colleague. So the
+    host gets the SSH user and credentials of `peer`, another host of the inventory.
     """
     cluster, document, settings = _cluster(path, data), Document(data), dict(member.settings)
     if peer and peer.ssh.user != member.user:
@@ -115,27 +128,35 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
 
     with _or_by_hand(path, f"put {member.name} back into it, and run this again"):
         if not cluster.origins.has_lists:
-            settings.pop("address", None)  # that of `host_settings`, which still has it
+            # This address is the one from `host_settings`, which still has it.
+            settings.pop("address", None)
             if ssh := _login_of(document, peer, cluster) | settings.get("ssh", {}):
                 settings["ssh"] = ssh
             entry = {"address": member.address, "roles": list(member.roles), **settings}
             end = document.line_numbers(("hosts",)).stop
             return document.with_key(("hosts", member.name), entry, flow(entry), line=end).data
+
+        # The inventory has lists. Add the host to the list of each of its roles.
         ssh = settings.pop("ssh", {})
         settings.pop("zookeeper_id", None)
         name = None if member.name == name_of(member.address) else member.name
         way_in = HostEntry(member.address, port=int(ssh.get("port", 0)) or None)
-        if "address" in ssh:  # one of several hosts behind an address
+        # The host is one of several behind the same address.
+        if "address" in ssh:
             name, way_in = member.name, host_entry.parse(ssh["address"])
         item = host_entry.text(way_in._replace(name=name, user=ssh.get("user")))
         for role in map(Role, member.roles):
             key = find_list_key(document.node(()), role)
+            # If a role that runs on the masters by default has no list, do not create one.
             if key or role not in ON_THE_MASTERS:
                 document = document.with_last_item(key or LISTS[role], item)
+
+        # Its remaining settings go into `host_settings`.
         if settings and document.value((host_settings.KEY,)):
             document = document.with_key((host_settings.KEY, member.name), settings, flow(settings))
         elif settings:
-            if document.node((host_settings.KEY,)):  # it is empty since the host was deleted
+            # The key has been empty since the host was deleted.
+            if document.node((host_settings.KEY,)):
                 document = document.without_key((host_settings.KEY,))
             own = {member.name: settings}
             written = f"\n  {flow(member.name)}: {flow(settings)}"
@@ -144,12 +165,17 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
 
 
 def require_zookeeper_ids(cluster: DeclaredCluster, data: bytes, members: Sequence[Member]) -> None:
-    """Refuse an inventory whose ids follow the order of its hosts: deleting a server may have renumbered the rest."""
+    """Raise RefusedError if the inventory numbers its ZooKeeper servers only by the order of `hosts`.
+
+    Call this after a server was deleted from the file, which may have renumbered the others. `members` are the hosts in
+    the cluster record, whose ids the message suggests.
+    """
     servers = cluster.with_role(Role.ZOOKEEPER)
     with _or_by_hand(cluster.path, "put the deleted hosts back into it, and run this again"):
         document = Document(data)
         if cluster.origins.has_lists or all(document.value(("hosts", host.name, "zookeeper_id")) for host in servers):
             return
+
     recorded = {member.address: member.settings.get("zookeeper_id") for member in members}
     ids = ", ".join(f"{host.name}: {recorded.get(host.entry) or 'an unused one'}" for host in servers)
     raise RefusedError(
@@ -159,13 +185,13 @@ def require_zookeeper_ids(cluster: DeclaredCluster, data: bytes, members: Sequen
 
 
 def with_lost_host(path: Path, data: bytes, address: str) -> bytes:
-    """The inventory with one more of the `lost_hosts`."""
+    """Return the inventory with an address added to `lost_hosts`."""
     with _or_by_hand(path, f"add {address} to lost_hosts"):
         return Document(data).with_last_item("lost_hosts", address).data
 
 
 def with_automatic_quorum(path: Path, data: bytes) -> bytes:
-    """The inventory in which the masters' quorum follows their number."""
+    """Return the inventory with `mesos.quorum` set to `auto`, so that the quorum follows the number of masters."""
     with _or_by_hand(path, "set `mesos.quorum` to auto"):
         document = Document(data)
         if document.value(("mesos", "quorum")) in (None, "auto"):
@@ -174,7 +200,7 @@ def with_automatic_quorum(path: Path, data: bytes) -> bytes:
 
 
 def with_secure(path: Path, value: bool | str) -> bytes:
-    """The inventory with this value of `secure`."""
+    """Return the inventory with `secure` set to this value. A missing key is added below the cluster's name."""
     text = str(value).lower()
     with _or_by_hand(path, f"write `secure: {text}` below its name"):
         document = Document(read(path))
@@ -185,7 +211,7 @@ def with_secure(path: Path, value: bool | str) -> bytes:
 
 
 def name_in(data: bytes) -> str | None:
-    """The name that an inventory gives its cluster."""
+    """Return the name that an inventory gives its cluster, or None if it has none or cannot be parsed."""
     with suppress(UnsafeEdit):
         document = Document(data)
         return next(filter(None, (document.value((key,)) for key in _NAME_KEYS)), None)
@@ -193,7 +219,7 @@ def name_in(data: bytes) -> str | None:
 
 
 def with_name(path: Path, data: bytes, name: str) -> bytes:
-    """The inventory with this name, unless it already has one."""
+    """Return the inventory with this name for the cluster, unless it already has a name."""
     if name_in(data):
         return data
     with _or_by_hand(path, f"write `name: {name}` into it"):
@@ -206,7 +232,9 @@ def with_name(path: Path, data: bytes, name: str) -> bytes:
 
 
 def with_edition(path: Path, data: bytes, number: int) -> bytes:
-    """The inventory with this edition of the defaults below its name, unless it already has one."""
+    """Return the inventory with `defaults` set to this edition, unless it is already set. The key goes below the
+    name.
+    """
     with _or_by_hand(path, f"write `defaults: {number}` into it"):
         document = Document(data)
         if document.value(("defaults",)):
@@ -219,17 +247,22 @@ def with_edition(path: Path, data: bytes, number: int) -> bytes:
 
 
 def with_proxy(path: Path, url: ProxyUrl) -> bytes:
-    """The inventory in which every proxy is at this address. The login and all other settings stay."""
+    """Return the inventory with the proxy for every scheme set to this URL. Credentials and all other settings are
+    kept.
+    """
     with _or_by_hand(path, f"write {url} below `proxy`, then run: mesosctl proxy set"):
         document = Document(read(path))
         if not document.node(("proxy",)):
             return document.with_key(("proxy",), str(url), _url(str(url)), line=document.end_line).data
+
         words = (word for key in _SCHEMES for word in (key, *PROXY.keys[key].synonyms))
         schemes: list[KeyPath] = [("proxy", word) for word in words if document.value(("proxy", word))]
+        # `proxy` is a mapping that has no URL yet.
         if not schemes and isinstance(document.value(("proxy",)), dict):
             for scheme in ("https", "http"):
                 document = document.with_key(("proxy", scheme), str(url), _url(str(url)))
             return document.data
+
         for key in schemes or [("proxy",)]:
             login = re.match(r".*@", str(document.value(key)).split("://", 1)[-1])
             address = str(url).replace("://", f"://{login[0] if login else ''}", 1)
@@ -238,9 +271,9 @@ def with_proxy(path: Path, url: ProxyUrl) -> bytes:
 
 
 def write(path: Path, data: bytes) -> None:
-    """Replace the content of an inventory, whole or not at all; its owner, mode and encoding stay.
+    """Replace the content of an inventory file atomically, and keep its owner, mode and encoding.
 
-    Raises MesosctlError.
+    Raise MesosctlError if it cannot be written.
     """
     target = path.resolve()
     try:
@@ -257,13 +290,14 @@ def write(path: Path, data: bytes) -> None:
 
 
 def read(path: Path) -> bytes:
-    """The content of an inventory as UTF-8, in which it is edited."""
+    """Return the content of an inventory file for editing. A file in UTF-16 is converted to UTF-8."""
     data = path.read_bytes()
     return decoded(data).encode() if utf16(data) else data
 
 
 @contextmanager
 def _or_by_hand(path: Path, fix: str) -> Iterator[None]:
+    """Turn an UnsafeEdit in the block into a RefusedError, whose `fix` tells the operator what to edit by hand."""
     try:
         yield
     except UnsafeEdit:
@@ -278,12 +312,15 @@ def _cluster(path: Path, data: bytes) -> DeclaredCluster:
 
 
 def _url(address: str) -> str:
-    """Without quotes where YAML allows that."""
+    """Return a URL as YAML, with quotes only if it needs them."""
     return address if re.fullmatch(r"[\w.:/@%-]+", address) else flow(address)
 
 
 def _login_of(document: Document, peer: Host | None, cluster: DeclaredCluster) -> dict[str, Any]:
-    """The keys of a host's own `ssh` that are not about the way to it. Without a peer, only the key file is shared."""
+    """Return the key file, user and passwords from the `ssh` key of `peer`, but not its address, port or jump host.
+
+    Without a peer, return only the settings for the key file, from the first host.
+    """
     own = document.value(("hosts", (peer or cluster.hosts[0]).name, "ssh")) or {}
     keys = (*_KEY_FILE, *_OF_ACCOUNT) if peer else _KEY_FILE
     return {key: own[key] for key in keys if own.get(key) is not None}
@@ -294,18 +331,22 @@ def _lists(document: Document) -> list[KeyPath]:
 
 
 def _sets(document: Document) -> list[KeyPath]:
+    """Return the path of `hosts` in each entry of `host_settings`. Only the entries that are sets have that key."""
     return [(host_settings.KEY, name, "hosts") for name in document.value((host_settings.KEY,)) or ()]
 
 
 def _own_entries(document: Document, host: Host) -> list[KeyPath]:
-    """Those of `host_settings` that are named after the host, and are not sets."""
+    """Return the paths of the entries of `host_settings` that are named after the host, and are not sets."""
     entries = ((host_settings.KEY, word) for word in dict.fromkeys((host.name, host.entry)))
     return [entry for entry in entries if document.node(entry) and document.value((*entry, "hosts")) is None]
 
 
 def _with_copy_of_settings(document: Document, entry: KeyPath, word: str, *, keep: bool) -> Document:
-    """Copies an entry of `host_settings`, except for the address."""
+    """Copy an entry of `host_settings`, except for its `address`, to the key `word`. Without `keep`, remove the
+    original.
+    """
     settings = {key: value for key, value in document.value(entry).items() if key != "address"}
+
     if document.node((*entry, "address")) and not settings:
         return document if keep else document.without_key(entry)
 
@@ -318,7 +359,9 @@ def _with_copy_of_settings(document: Document, entry: KeyPath, word: str, *, kee
 
 
 def _replacing(host: Host, replacement: ItemChange) -> ItemChange:
-    """The change of a list that replaces this host's entry, and splits a range that contains it."""
+    """Return a change for lists that applies `replacement` to this host's entry. A range that contains the host is
+    split.
+    """
 
     def change(entry: str) -> Sequence[str]:
         return replacement(entry) if _means(entry, host) else [entry]
@@ -327,16 +370,21 @@ def _replacing(host: Host, replacement: ItemChange) -> ItemChange:
 
 
 def _means(item: str, host: Host) -> bool:
-    """Whether an entry of a list, or a member of a set, stands for this host."""
+    """Return whether an entry of a list, or a member of a set, stands for this host."""
     entry = host_entry.parse(item)
     return entry.address.lower() in (host.entry.lower(), host.name.lower()) or entry.destination == host.ssh.address
 
 
 def _keeping_names(document: Document, before: DeclaredCluster, *, leaving: str) -> Document:
-    """Writes out the names that an edit would change. They depend on how many hosts are behind one address."""
+    """Write explicit names into the lists for the hosts whose derived names the edit would change.
+
+    A derived name depends on how many hosts are behind the same address. `before` is the cluster before the edit, and
+    `leaving` is the name of the host that the edit removes, if any.
+    """
     after = read_bytes(document.data, before.path, require_secrets=False).cluster
     if not (after and before.origins.has_lists):
         return document
+
     renamed = (host for host in before.hosts if host.name != leaving and not after.has_host(host.name))
     names = {host.ssh.address or HostEntry(host.entry, port=host.ssh.port).destination: host.name for host in renamed}
 
@@ -349,7 +397,10 @@ def _keeping_names(document: Document, before: DeclaredCluster, *, leaving: str)
 
 
 def _with_copy_of_host(document: Document, old: str, new: HostEntry, zookeeper_id: int, *, keep: bool) -> Document:
-    """Copies an entry of `hosts`, except for what belongs to the old machine."""
+    """Copy the entry `old` of `hosts` for a new host. Without `keep`, remove the original.
+
+    The copy gets the new address and ZooKeeper id, and lacks the old machine's `host_keys`.
+    """
     settings = {key: value for key, value in document.value(("hosts", old)).items() if key != "host_keys"}
     if "address" in settings or new.address != new.name:
         settings["address"] = new.address
@@ -365,7 +416,9 @@ def _with_copy_of_host(document: Document, old: str, new: HostEntry, zookeeper_i
 
 
 def _without_key(lines: list[str], key: str) -> Iterator[str]:
-    """The lines of a host without one of its keys, which has lines of its own."""
+    """Yield the lines of a host's entry, except those of `key` and its value. This finds only a key that begins a
+    line.
+    """
     key_indent = None
     for line in lines:
         text = line.lstrip()
@@ -378,13 +431,16 @@ def _without_key(lines: list[str], key: str) -> Iterator[str]:
 
 
 def _checked(before: DeclaredCluster, data: bytes) -> bytes:
-    """The edited content, if it is a valid cluster in which the ZooKeeper servers keep their ids."""
+    """Return the edited content unchanged, or raise RefusedError if it is not a valid cluster or renumbers
+    ZooKeeper.
+    """
     loaded = read_bytes(data, before.path, require_secrets=False)
     if loaded.cluster is None:
         problems = "; ".join(problem.message for problem in loaded.errors)
         raise RefusedError(
             f"the remaining hosts would not form a cluster: {problems}", fix="give its roles to other hosts first"
         )
+
     ids = {host.name: host.zookeeper_id for host in before.hosts}
     moved = [
         f"{host.name}: {ids[host.name]}"

@@ -28,7 +28,10 @@ def is_undecided(cluster: DeclaredCluster) -> bool:
 
 
 def describe_assumption(cluster: DeclaredCluster) -> str:
-    """Return a note for commands that ask no host, if `bootstrap` may choose another edition than they show; or ""."""
+    """Return a warning that `bootstrap` may choose another edition than the one shown, or "" if it will not.
+
+    This is for commands that contact no host, and so cannot know whether the cluster is new.
+    """
     if not is_undecided(cluster) or cluster.defaults == LATEST:
         return ""
     return (
@@ -48,10 +51,10 @@ def choose_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
 
 
 def write_to_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
-    """Write a new cluster's edition into its inventory. Returns what the operator should know, or "".
+    """Write a new cluster's edition into its inventory. Return a message for the operator, or "" if there is none.
 
-    `facts` are those from before the run. Several processes may call this at once. Raises MesosctlError if the
-    cluster's state cannot be written.
+    `facts` are the hosts' facts from before the run. Several processes may call this at once. Raise MesosctlError if
+    the cluster's state folder cannot be written.
     """
     number = cluster.defaults or FIRST
 

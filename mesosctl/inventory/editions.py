@@ -1,12 +1,13 @@
-"""The editions of the defaults: the settings that the key `defaults` stands for.
+"""Defines the editions of the defaults, and applies them to a cluster.
 
-A released edition never changes, so that a newer mesosctl does not change a running cluster. Better defaults go into
-the next edition. A key that the inventory sets always wins, and a default that the cluster cannot have is left out
-with a note.
+An edition is a numbered set of default settings, which an inventory selects with a line such as `defaults: 2`. A
+released edition never changes, so that a newer mesosctl does not change a running cluster. Better defaults go into the
+next edition. A key that the inventory sets always wins. A default that the cluster cannot support is left out, with a
+note.
 
-Only the hosts can tell which edition an inventory with lists has if it names none (`edition_choice`). So the first
-edition is applied while the file is read, and `in_edition` adds or removes the later ones. These must therefore set
-nothing from which reading derives other settings, as it does from `secure`.
+If an inventory with lists of hosts names no edition, only the hosts can tell which one it has (see `edition_choice`).
+So the first edition is applied while the file is read, and `apply_edition` later adds or removes the others. Those
+later editions must therefore not set a key, such as `secure`, from which other settings are derived during reading.
 """
 
 from __future__ import annotations
@@ -28,27 +29,32 @@ from mesosctl.support.frozen import frozen
 from mesosctl.tasks.sections.ingress import Ingress
 
 LONGEST_TASK_USER = 20
-"""Leaves room for a group's digest in the 32 characters of an account's name."""
+"""The longest `task_user` that leaves room for a group's hash in the 32 characters of a user name."""
 
 
 @frozen()
 class Need:
-    """A condition of a default. It sees the inventory's own settings, and the defaults above it in the edition."""
+    """A condition that a cluster must meet to get a default.
+
+    `is_met` sees the cluster with the inventory's own settings, and with the defaults that are listed earlier.
+    """
 
     is_met: Callable[[DeclaredCluster], bool]
     reason: str
-    """Completes "left out, because …"."""
+    """Why the condition is not met, worded to follow "left out, because"."""
 
 
 @frozen()
 class Default:
+    """One default setting of an edition."""
+
     key: str
-    """The path in the inventory, with dots."""
+    """The path of the key in the inventory, with dots."""
     value: Any
-    """As the model holds it. The value of a flag is text."""
+    """The value in the type that the model has for it. The value of a flag is a string."""
     needs: tuple[Need, ...] = ()
     role: Role | None = None
-    """A cluster without this role has no use for it, and so gets no note about it."""
+    """The role that the default is for. A cluster without this role gets neither the default nor a note about it."""
 
     @property
     def path(self) -> KeyPath:
@@ -56,9 +62,11 @@ class Default:
 
 
 def _hosts_avoid_network_of_names(cluster: DeclaredCluster) -> bool:
+    """Return whether no host has an IP address in `names.network`."""
     network = IPv4Network(cluster.names.network)
     for host in cluster.hosts:
-        with suppress(ValueError):  # its address is a name
+        # The address may be a host name, which is skipped.
+        with suppress(ValueError):
             if ip_address(host.address) in network:
                 return False
     return True
@@ -124,18 +132,23 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
         Default("tasks.enforce_cpus", True, (_needs(Capability.TASK_LIMITS),)),
         Default("tasks.limit_swap", True, (_needs(Capability.TASK_LIMITS),)),
         Default("docker.live_restore", True, (_needs(Capability.DOCKER_RESTART),)),
-        # The operator's own Marathon does not get it. Only its host can tell, so `tasks.marathon` sees to that.
+        # A Marathon that the operator has installed must not get this default. Only its host can tell whether it is
+        # one, so `tasks.marathon` handles that.
         Default("marathon.flags.enable_features", "task_killing,maintenance_mode"),
     ),
 }
 """What each edition adds to the one before it. For a new edition, also raise `LATEST_EDITION`."""
 FIRST, LATEST = FIRST_EDITION, LATEST_EDITION
 _OWN_SECTIONS = {"ingress": Ingress}
-"""The sections with defaults whose values are in `Cluster.own`."""
+"""The sections that have defaults, but are stored in `Cluster.own` instead of in a field of the cluster."""
 
 
 def with_first_edition(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluster:
-    """The cluster with the first edition's defaults wherever the inventory is silent, if it has any edition."""
+    """Return the cluster with the first edition's defaults for the keys that its inventory does not set.
+
+    A cluster without any edition does not get them. It only records which defaults it lacks, in
+    `origins.missing_defaults`.
+    """
     keys = (default.key for edition in EDITIONS.values() for default in edition if reader.mentions(default.path))
     cluster = replace(cluster, origins=replace(cluster.origins, overridden=frozenset(keys)))
 
@@ -146,7 +159,10 @@ def with_first_edition(cluster: DeclaredCluster, reader: SettingsReader) -> Decl
 
 
 def in_edition(cluster: AnyCluster, number: int) -> AnyCluster:
-    """A cluster that has at least the first edition, as it is in this one."""
+    """Return the cluster with the defaults of edition `number`. It must already have those of the first edition.
+
+    The defaults of all later editions are removed first, so this can also go back to an earlier edition.
+    """
     later = [default for edition, defaults in EDITIONS.items() if edition > FIRST for default in defaults]
     keys = {default.key for default in later}
     wanted = [
@@ -159,10 +175,15 @@ def in_edition(cluster: AnyCluster, number: int) -> AnyCluster:
 
 
 def _with_defaults(cluster: AnyCluster, defaults: Iterable[Default]) -> AnyCluster:
+    """Return the cluster with these defaults, and with `origins` recording which were applied and which were left out.
+
+    Keys that the inventory sets are skipped, and so are defaults for a role that no host has.
+    """
     applied, left_out = set(cluster.origins.edition), list(cluster.origins.left_out)
     for default in defaults:
         if default.key in cluster.origins.overridden or (default.role and not cluster.with_role(default.role)):
             continue
+
         left_out = [earlier for earlier in left_out if earlier.key != default.key]
         unmet = next((need for need in default.needs if not need.is_met(cluster)), None)
         if unmet:
@@ -174,6 +195,9 @@ def _with_defaults(cluster: AnyCluster, defaults: Iterable[Default]) -> AnyClust
 
 
 def _without_defaults(cluster: AnyCluster, defaults: Sequence[Default]) -> AnyCluster:
+    """Return the cluster with those of these defaults unset that an edition had applied, and without the notes on
+    them.
+    """
     keys, origins = {default.key for default in defaults}, cluster.origins
     for default in defaults:
         if default.key in origins.edition:
@@ -183,7 +207,10 @@ def _without_defaults(cluster: AnyCluster, defaults: Sequence[Default]) -> AnyCl
 
 
 def without_unsupported_ingress(cluster: DeclaredCluster) -> DeclaredCluster:
-    """The cluster without an optional ingress, if its Marathon may lack one. A host keeps its only role."""
+    """Return the cluster without the role ingress, if that role is optional and the distribution may not support it.
+
+    A host that has no other role keeps it.
+    """
     ingress = {Role.INGRESS}
     if Role.INGRESS not in cluster.optional_roles or _INGRESS.is_met(cluster) or not cluster.with_role(Role.INGRESS):
         return cluster
@@ -193,6 +220,7 @@ def without_unsupported_ingress(cluster: DeclaredCluster) -> DeclaredCluster:
 
 
 def _with_setting(cluster: AnyCluster, path: KeyPath, value: Any) -> AnyCluster:
+    """Return the cluster with another value for the key at `path`."""
     section = _OWN_SECTIONS.get(path[0])
     if section is None:
         changed: AnyCluster = _replaced(cluster, path, value)
@@ -201,7 +229,10 @@ def _with_setting(cluster: AnyCluster, path: KeyPath, value: Any) -> AnyCluster:
 
 
 def _replaced(settings: Any, path: KeyPath, value: Any) -> Any:
-    """A section of the model, or a mapping of flags, with another value at a path. None removes a flag."""
+    """Return a copy of a section of the model, or of a mapping of flags, with another value at a path.
+
+    The value None removes a flag.
+    """
     name, rest = path[0], path[1:]
     if isinstance(settings, Mapping) and value is None:
         return MappingProxyType({flag: text for flag, text in settings.items() if flag != name})

@@ -1,4 +1,8 @@
-"""Every setting of a cluster with its value, and where that value comes from."""
+"""Lists every setting of a cluster with its value and its origin, for `mesosctl validate --effective`.
+
+A value comes from the inventory, from the edition (the numbered set of defaults that the key `defaults` selects), from
+other settings, or from the built-in default. Secrets are never shown.
+"""
 
 from __future__ import annotations
 
@@ -20,27 +24,31 @@ from mesosctl.support.frozen import frozen
 
 _HIDDEN = "***"
 _JSON_FLAGS = ("docker_config", "executor_environment_variables")
-"""They may have secrets anywhere inside."""
+"""Flags whose JSON values may have secrets anywhere inside, and which are therefore hidden entirely."""
 
 
 class Origin(StrEnum):
+    """Where the value of a setting comes from."""
+
     INVENTORY = "inventory"
     EDITION = "edition"
     LEFT_OUT = "left-out"
-    """The edition has another value, which the cluster cannot have."""
+    """The edition has a default for this key, but the cluster cannot support it."""
     DERIVED = "derived"
-    """It follows from other settings, such as `secure`, or from the hosts."""
+    """The value follows from other settings, such as `secure`, or from the hosts."""
     BUILT_IN = "built-in"
 
 
 @frozen(kw_only=True)
 class EffectiveSetting:
+    """One key with the value that the cluster really has."""
+
     key: str
     value: Any
-    """As JSON. A secret is its reference."""
+    """The value as JSON. A secret is represented by its reference, such as `env:NAME`."""
     origin: Origin
     line: int | None = None
-    """In the inventory."""
+    """The line of the inventory that sets the key, if any."""
     note: str = ""
 
     @property
@@ -57,7 +65,10 @@ class EffectiveSetting:
 
 
 def effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, int]) -> list[EffectiveSetting]:
-    """Those of the cluster in the order of the reference, then those of each host. `lines` are `Loaded.lines`."""
+    """Return the cluster's settings in the order of the reference page, followed by the settings of each host.
+
+    `lines` has the line of each key that the inventory sets, as in `Loaded.lines`.
+    """
     listing = _Listing(cluster, lines)
     own = {role: cluster.settings(section.model) for role, section in OWN.items()}
     settings: list[EffectiveSetting] = []
@@ -72,13 +83,17 @@ def effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, int]) -
 
 
 class _Listing:
+    """Turns the values of one cluster into `EffectiveSetting`s."""
+
     def __init__(self, cluster: DeclaredCluster, lines: Mapping[KeyPath, int]) -> None:
         self._cluster = cluster
         self._lines = lines
         self._mask = Mask(cluster)
 
     def of_value(self, path: KeyPath, value: Any, default: Any, kind: object = None) -> Iterator[EffectiveSetting]:
-        """A section, and a mapping such as `flags`, is listed key by key."""
+        """Yield the setting at `path`. For a section, or a mapping such as `flags`, yield a setting for each key in
+        it.
+        """
         if isinstance(kind, Section) and value is not None:
             for name, key in kind.keys.items():
                 attribute = key.field_name or name
@@ -91,7 +106,9 @@ class _Listing:
             yield self._setting(path, value, is_built_in=value == default, line=self._lines.get(path))
 
     def of_host(self, host: Host) -> Iterator[EffectiveSetting]:
-        """Only what is the host's own, and how it is reached."""
+        """Yield a host's address, roles, ZooKeeper id and SSH settings, and the agent settings that are specific to
+        it.
+        """
         path = ("hosts", host.name)
         line = self._lines.get(path)
         yield self._setting((*path, "address"), host.address, line=self._lines.get((*path, "address"), line))
@@ -99,21 +116,28 @@ class _Listing:
         if host.zookeeper_id:
             of_id = (*path, "zookeeper_id")
             yield self._setting(of_id, host.zookeeper_id, line=self._lines.get(of_id))
+
         for name, key in SSH.keys.items():
             value, place = getattr(host.ssh, name), (*path, "ssh", name)
             if (line := self._lines.get(place) or self._lines.get(("ssh", name))) or name in ("user", "port", "sudo"):
                 yield self._setting(place, value, is_built_in=value == key.default, line=line)
+
         for (name, *inner), origin in host.origins.items():
             value = getattr(host, name)[inner[0]] if inner else getattr(host, name)
             setting = self._setting((*path, name, *inner), value, line=self._lines.get(origin))
+            # For a value from `host_settings`, the note says which entry it comes from.
             is_shared = origin[0] == host_settings.KEY
             yield dataclasses.replace(setting, note=".".join(origin[:2])) if is_shared else setting
 
     def _setting(self, path: KeyPath, value: Any, *, line: int | None, is_built_in: bool = False) -> EffectiveSetting:
+        """Return the setting at `path` with its origin, and with its value hidden if it is a flag that may hold a
+        secret.
+        """
         key, origins = ".".join(path), self._cluster.origins
         is_flag = path[-2:-1] in (("flags",), ("settings",))
         is_secret = is_flag and (path[-1] in _JSON_FLAGS or holds_secret(path[-1], str(value)))
         shown = _HIDDEN if is_secret else self._plain(value)
+
         left_out = [default for default in origins.left_out if default.key == key]
         if line:
             return EffectiveSetting(key=key, value=shown, origin=Origin.INVENTORY, line=line)
@@ -126,6 +150,9 @@ class _Listing:
         return EffectiveSetting(key=key, value=shown, origin=Origin.BUILT_IN if is_built_in else Origin.DERIVED)
 
     def _plain(self, value: Any) -> Any:
+        """Return a value of the model as JSON, with secrets masked, and with a text of several lines replaced by its
+        length.
+        """
         if value is None or isinstance(value, bool | int | float):
             return value
         if isinstance(value, Secret):

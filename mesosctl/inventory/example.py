@@ -1,4 +1,7 @@
-"""The inventory to begin with: `inventory.example.yaml`, and what `mesosctl example inventory` prints."""
+"""The example inventory for a new cluster, as `mesosctl example inventory` prints it.
+
+The file `inventory.example.yaml` has the same text.
+"""
 
 EXAMPLE = """\
 # A cluster of five hosts, with passwords and TLS. Put in your addresses, then run:

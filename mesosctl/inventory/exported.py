@@ -1,5 +1,9 @@
-"""Recognises an inventory that was written from Ansible's variables. Playbooks never read it, so they would undo what a
-command changes only there."""
+"""Handles "exported" inventories, which a playbook has generated from Ansible's variables for mesosctl's commands.
+
+Playbooks never read the exported file. So if a command changes only that file, the next playbook would undo the change.
+This module recognizes such a file, tells the operator what to repeat in Ansible's inventory, and keeps a new export
+from dropping `lost_hosts`, the addresses of former hosts that the cluster blocks.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +15,7 @@ from mesosctl.inventory.load import read_bytes
 from mesosctl.model import DeclaredCluster
 
 HEAD = "# Written from Ansible's variables by the playbook mesosctl.cluster.inventory, which brings it up to date.\n"
+"""The comment line that marks an exported inventory."""
 
 
 def is_exported(data: bytes) -> bool:
@@ -18,13 +23,18 @@ def is_exported(data: bytes) -> bool:
 
 
 def reminder(before: DeclaredCluster, after: DeclaredCluster) -> str:
-    """What the operator has to repeat in Ansible's inventory after a command has edited the exported one."""
+    """Return a warning that lists what to repeat in Ansible's inventory, after a command has edited the exported
+    one.
+    """
     steps = "; ".join(_steps(before, after)) or "make the same change in mesosctl_cluster"
     return f"warning: playbooks do not read {after.path.name}. Before the next one runs, {steps}"
 
 
 def require_lost_hosts(path: Path, present: str, new: str) -> None:
-    """Raise RefusedError if a new export lacks lost hosts of the present one: the next command would unblock them."""
+    """Raise RefusedError if the `new` text of an export lacks any of the `lost_hosts` in the `present` text.
+
+    Otherwise the next command would unblock those hosts.
+    """
     kept = _lost_hosts(path, new)
     if dropped := [address for address in _lost_hosts(path, present) if address not in kept]:
         raise RefusedError(

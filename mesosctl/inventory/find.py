@@ -1,4 +1,6 @@
-"""Finds the inventory if a command was given none."""
+"""Finds the inventory file, or Marathon's address, that a command should use: from an option or from the
+environment.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +15,10 @@ MARATHON_VARIABLE = "MESOSCTL_MARATHON"
 
 
 def find_inventory(named: str | None = None) -> Path:
-    """The inventory that was named, that MESOSCTL_INVENTORY names, or ./inventory.yaml. Raises UsageError."""
+    """Return the path `named`, or else the one in MESOSCTL_INVENTORY, or else ./inventory.yaml if that exists.
+
+    Raise UsageError if there is none.
+    """
     if chosen := named or os.environ.get(VARIABLE):
         return Path(chosen)
     if Path(DEFAULT).exists():
@@ -26,5 +31,7 @@ def find_inventory(named: str | None = None) -> Path:
 
 
 def find_marathon(named: str | None = None) -> str | None:
-    """Marathon's address, as given or from MESOSCTL_MARATHON. None: use the inventory."""
+    """Return the address `named`, or else the one in MESOSCTL_MARATHON. None means that the inventory should be
+    used.
+    """
     return named or os.environ.get(MARATHON_VARIABLE) or None

@@ -1,4 +1,9 @@
-"""Several hosts behind one address, each at a forwarded SSH port."""
+"""Supports several hosts behind one address, a "gateway" that forwards a different SSH port to each of them.
+
+The cluster record, which the servers keep, identifies a host by its "entry", the address under which the inventory
+lists it. Hosts behind a gateway would all have the same entry, so each gets a generated one, such as
+`ip-127-0-0-1-2201`.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +18,10 @@ from mesosctl.support.text import bracketed
 
 
 def told_apart(hosts: Sequence[Host]) -> tuple[Host, ...]:
-    """The record knows a host by its entry, so each of these gets one of its own. The gateway is only for SSH."""
+    """Return the hosts, with a generated entry for each one that is behind a gateway.
+
+    The gateway and the forwarded port move to the host's `ssh.address`, so that only SSH uses them.
+    """
     direct = [host for host in hosts if not host.ssh.address]
     ways_in = Counter((host.entry.lower(), host.ssh.port) for host in direct)
     ports = Counter(address for address, _ in ways_in)
@@ -24,7 +32,7 @@ def told_apart(hosts: Sequence[Host]) -> tuple[Host, ...]:
         if ports[host.entry.lower()] > 1 and ways_in[host.entry.lower(), host.ssh.port] == 1
     }
 
-    # The only one that remains is still named after its port.
+    # If only one host remains behind a gateway, it is recognized by its name, which still contains the port.
     behind |= {host.name for host in direct if host.name == forwarded_name(host.entry, host.ssh.port)}
 
     def with_own_entry(host: Host) -> Host:
@@ -35,6 +43,6 @@ def told_apart(hosts: Sequence[Host]) -> tuple[Host, ...]:
 
 
 def forwarded_name(gateway: str, port: int | None) -> str:
-    """127.0.0.1:2201 becomes ip-127-0-0-1-2201."""
+    """Return the name for the host at a gateway's port. For example, 127.0.0.1:2201 becomes ip-127-0-0-1-2201."""
     words = re.sub(r"[.:]", "-", gateway)
     return f"ip-{words}-{port}" if is_address(gateway) else f"{words}-{port}"

@@ -1,6 +1,8 @@
-"""The settings in which agents may differ, and how a host gets them.
+"""Reads, applies and checks the inventory's `host_settings`: the settings, such as disks, that differ between hosts.
 
-A host has those of `mesos.agent`, then those of the sets in `host_settings` that list it, then its own.
+An entry of `host_settings` is either for the one host that it is named after, or for a "set" of hosts that it lists
+under `hosts`. A host's settings come in layers, and each overrides the one before: first `mesos.agent`, then the sets
+that list the host, and then its own entries in `host_settings` and in the top-level `hosts`.
 """
 
 from __future__ import annotations
@@ -25,7 +27,10 @@ from mesosctl.settings.section import Overrides, Section
 KEY = "host_settings"
 _OF_ANY_HOST = ("zone", "region")
 _CLUSTER_WIDE_FLAG = re.compile(r"LIBPROCESS_.*|authenticat.*|.*credentials?|acls|logins|jwt_secret_key")
-"""Flags of TLS and logins. Masters, Marathon and mesosctl reach all agents in the same way."""
+"""Matches the flags for TLS and authentication.
+
+They cannot differ between agents, because masters, Marathon and mesosctl connect to all agents in the same way.
+"""
 
 Values = dict[str, Any]
 
@@ -36,6 +41,7 @@ _OVERRIDES = {name: key for name, key in HOST.keys.items() if name not in _ONLY_
 
 
 def _valid_member(word: str) -> str:
+    """Return a member of a set unchanged. Raise `Wrong` if it is a malformed range of hosts."""
     host_range.expand(word)
     return word
 
@@ -67,8 +73,13 @@ HOST_SETTINGS = MapOf(
 def applied(
     hosts: Sequence[Host], own: Mapping[str, Values], entries: Mapping[str, Values], reader: SettingsReader
 ) -> tuple[Host, ...]:
-    """The hosts with their settings. `own` has the entries of `hosts`, and `entries` those of `host_settings`."""
+    """Return the hosts with their specific settings and addresses applied.
+
+    `own` has the entries of the top-level `hosts` by host name, and `entries` those of `host_settings`.
+    """
     by_word = {word: host for host in hosts for word in (host.address, host.name)}
+
+    # Collect the two layers of each host. A layer has the values of each of its entries, by the entry's path.
     of_sets: dict[str, dict[KeyPath, Values]] = {host.name: {} for host in hosts}
     of_host: dict[str, dict[KeyPath, Values]] = {host.name: {} for host in hosts}
     for name, values in entries.items():
@@ -77,6 +88,7 @@ def applied(
             layer[host.name][KEY, name] = values
     for host in hosts:
         of_host[host.name]["hosts", host.name] = own[host.name]
+
     hosts = [_with_layers(host, (of_sets[host.name], of_host[host.name]), reader) for host in hosts]
     addresses = _given_addresses(entries, by_word, reader)
     return tuple(_at_address(host, addresses.get(host.name, host.address)) for host in hosts)
@@ -85,7 +97,10 @@ def applied(
 def _given_addresses(
     entries: Mapping[str, Values], by_word: Mapping[str, Host], reader: SettingsReader
 ) -> dict[str, str]:
-    """By the names of their hosts."""
+    """Return the `address` that an entry of `host_settings` gives each host, by the host's name.
+
+    An address for a set, or one that another host has, is reported and left out.
+    """
     addresses: dict[str, str] = {}
     for name, values in entries.items():
         address = values.get("address")
@@ -106,12 +121,17 @@ def _given_addresses(
 
 
 def _at_address(host: Host, address: str) -> Host:
+    """Return the host with the address at which the other hosts reach it. SSH keeps using the address that it had."""
     if address == host.address:
         return host
     return replace(host, address=address, place=ClusterAddress(entry=host.address, ip=address, kind=AddressKind.GIVEN))
 
 
 def _members(name: str, values: Values, by_word: Mapping[str, Host], reader: SettingsReader) -> Iterator[Host]:
+    """Yield the hosts that the entry `name` of `host_settings` applies to, and report unknown ones.
+
+    `by_word` has every host under its name and under its address.
+    """
     is_set = "hosts" in values
     for index, member in enumerate(values.get("hosts", (name,))):
         words = host_range.expand(member) if is_set else [member]
@@ -119,6 +139,7 @@ def _members(name: str, values: Values, by_word: Mapping[str, Host], reader: Set
         if unknown is None:
             yield from (by_word[word] for word in words)
             continue
+
         reader.complain(
             (KEY, name, "hosts", str(index)) if is_set else (KEY, name),
             f"the inventory has no host `{unknown}`",
@@ -129,9 +150,13 @@ def _members(name: str, values: Values, by_word: Mapping[str, Host], reader: Set
 
 
 def _with_layers(host: Host, layers: Sequence[Mapping[KeyPath, Values]], reader: SettingsReader) -> Host:
-    """A later layer wins. Within a layer the order means nothing, so its entries must agree."""
+    """Return the host with the settings of these layers, and with the path of the key that set each in `origins`.
+
+    A later layer overrides an earlier one. Within a layer the order means nothing, so conflicting entries are reported.
+    """
     settings: Values = {}
     origins: dict[KeyPath, KeyPath] = {}
+
     for layer in layers:
         in_layer: dict[KeyPath, Any] = {}
         for entry, values in layer.items():
@@ -143,13 +168,18 @@ def _with_layers(host: Host, layers: Sequence[Mapping[KeyPath, Values]], reader:
                         expected="one value; a host's own entry overrides those of its sets",
                     )
                 origins[setting] = (*entry, *setting)
+
+        # Merge the layer into the result. A path of two keys sets one key of a mapping such as `flags`.
         for (key, *inner), value in in_layer.items():
             settings[key] = {**settings.get(key, {}), inner[0]: value} if inner else value
+
     return replace(host, origins=origins, **settings) if settings else host
 
 
 def _single_settings(values: Values) -> Iterator[tuple[KeyPath, Any]]:
-    """Mappings are merged key by key, so each of their keys is a setting."""
+    """Yield (path, value) for each setting of an entry. Each key of a mapping is a setting, so that mappings are
+    merged.
+    """
     for key in (key for key in _OVERRIDES if key in values):
         if isinstance(values[key], Mapping):
             yield from (((key, name), value) for name, value in values[key].items())
@@ -158,7 +188,7 @@ def _single_settings(values: Values) -> Iterator[tuple[KeyPath, Any]]:
 
 
 def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Reports settings that would have no effect, or that cannot differ between hosts."""
+    """Report the settings of hosts that would have no effect, or that cannot differ between hosts."""
     for host in cluster.hosts:
         _check_role(host, reader)
         for flag in filter(_CLUSTER_WIDE_FLAG.fullmatch, host.flags):
@@ -171,20 +201,26 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _check_role(host: Host, reader: SettingsReader) -> None:
+    """Report the settings for agents on a host that is not an agent."""
     if host.has(Role.AGENT) or not host.roles:
         return
     for setting, place in host.origins.items():
-        is_released = place[0] == "hosts" and setting[0] in ("attributes", "resources")  # these were always accepted
+        # Earlier releases accepted these two keys in `hosts` for any host, so they must stay valid.
+        is_released = place[0] == "hosts" and setting[0] in ("attributes", "resources")
         if setting[0] not in _OF_ANY_HOST and not is_released:
             reader.complain(place, f"`{setting[0]}` is a setting of agents, and `{host.name}` is not an agent")
 
 
 def _check_regions(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Mesos offers an agent outside the masters' region only to frameworks that ask for such agents."""
+    """Report masters in several regions, and agents in several regions if the masters need a region and have none.
+
+    Mesos offers an agent outside the masters' region only to frameworks that ask for such agents.
+    """
     regions = {host.region: host for host in cluster.with_role(Role.MASTER) if host.region}
     if len(regions) > 1:
         message = f"the masters are in several regions: {', '.join(sorted(regions))}"
         reader.complain([*regions.values()][-1].origin("region"), message, expected="one region, with several zones")
+
     if cluster.can(Capability.DOMAINS_OF_AGENTS_ALONE) or regions or "domain" in cluster.mesos.master.flags:
         return
     regions = {host.region: host for host in cluster.with_role(Role.AGENT) if host.region}

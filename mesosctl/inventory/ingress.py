@@ -1,4 +1,8 @@
-"""Checks the role `ingress` and its section."""
+"""Checks an inventory's settings for the ingress, the HAProxy load balancer that exposes apps.
+
+`mesosctl.inventory.checks` calls this if any host has the role `ingress`. Problems are not raised, but reported to the
+`SettingsReader` with the path of the key at fault.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +13,7 @@ from mesosctl.settings.reader import SettingsReader
 from mesosctl.tasks.sections.ingress import LETS_ENCRYPT, Ingress
 
 _DUPLICATES_A_WEEK = 5
+"""How many certificates Let's Encrypt issues in a week for the same name."""
 
 
 def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -20,6 +25,7 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _prerequisites(cluster: DeclaredCluster, settings: Ingress, reader: SettingsReader) -> None:
+    """Report an ingress without Marathon, and settings that need a cluster with `secure: true`."""
     roles = ("hosts", cluster.with_role(Role.INGRESS)[0].name, "roles")
     if not cluster.with_role(Role.MARATHON):
         reader.complain(roles, "an ingress without Marathon: no host has the role marathon")
@@ -32,6 +38,9 @@ def _prerequisites(cluster: DeclaredCluster, settings: Ingress, reader: Settings
 
 
 def _acme(settings: Ingress, host_count: int, reader: SettingsReader) -> None:
+    """Report ACME without consent to its terms, and warn of more ingress hosts than Let's Encrypt's rate limit
+    allows.
+    """
     if settings.acme and not settings.acme.accept_terms:
         message = "an ACME server issues certificates only if you agree to its terms of service"
         reader.complain(("ingress", "acme", "accept_terms"), message, expected="true, or no ingress.acme")
@@ -44,6 +53,7 @@ def _acme(settings: Ingress, host_count: int, reader: SettingsReader) -> None:
 
 
 def _certificates(settings: Ingress, reader: SettingsReader) -> None:
+    """Report the operator's own certificates that are unusable, and warn of those whose chain lacks an issuer."""
     for index, secret in enumerate(settings.certificates):
         if not reader.require_secrets or secret.value is None:
             continue

@@ -1,5 +1,8 @@
-"""The inventory that `mesosctl init` writes: the hosts with their roles, the edition of the defaults, and the usual
-other keys commented out."""
+"""Generates the inventory that `mesosctl init` writes, from the hosts on its command line.
+
+The hosts are parsed, named and given roles. The text then lists them, selects the latest edition of the defaults, and
+shows other common keys as comments. Invalid arguments raise UsageError.
+"""
 
 from __future__ import annotations
 
@@ -27,10 +30,13 @@ from mesosctl.settings.section import Section
 from mesosctl.shared.durable_folders import sync_folder
 
 _ENSEMBLE = 3
-"""Hosts that each run ZooKeeper, a master and Marathon, if there are that many."""
+"""How many hosts run ZooKeeper, a master and Marathon by default, if there are at least that many."""
 _INGRESSES = 2
-"""So that a client can fall back. They are the first hosts, which are servers: those keep the addresses that DNS points
-at, reboot one at a time, and in a larger cluster run no task that could occupy a service port."""
+"""How many hosts get the role ingress by default. With two, a client can fall back to the other.
+
+They are the first hosts, which are the masters. These keep the addresses that DNS points at, and reboot one at a time.
+In a larger cluster, they also run no task that could occupy a service port.
+"""
 
 
 class GivenHost(NamedTuple):
@@ -43,9 +49,9 @@ class GivenHost(NamedTuple):
 
 
 def targets(arguments: Sequence[str], *, are_named_after_address: bool = False) -> tuple[GivenHost, ...]:
-    """The hosts of `[NAME=][USER@]ADDRESS[:PORT]` each; hosts with an IP address and no name become node1, node2…
+    """Return a host for each argument of the form `[NAME=][USER@]ADDRESS[:PORT]`. Raise UsageError for an invalid one.
 
-    Raises UsageError.
+    Hosts with an IP address and no name are named node1, node2 and so on, unless `are_named_after_address` is set.
     """
     return _named([_entry(argument) for argument in arguments], are_named_after_address=are_named_after_address)
 
@@ -53,13 +59,16 @@ def targets(arguments: Sequence[str], *, are_named_after_address: bool = False) 
 def with_roles(
     arguments: Sequence[str], listed: Mapping[Role, Sequence[str]]
 ) -> tuple[tuple[GivenHost, ...], dict[Role, list[GivenHost]]]:
-    """The hosts of the arguments and of the options that list hosts by role, and the hosts of each such role.
+    """Return all hosts on the command line, and the hosts that were explicitly given for each role.
 
-    An option may have several hosts, separated by commas. Raises UsageError.
+    `arguments` are the hosts without a role. `listed` has the values of the options that list the hosts of one role,
+    and each value may have several hosts, separated by commas. Raise UsageError if a host is invalid or there is none.
     """
     arguments = expanded(arguments)
     words = [(role, word) for role in listed for word in expanded(" ".join(listed[role]).replace(",", " ").split())]
     entries = host_entry.with_addresses([_entry(word) for word in (*arguments, *(word for _, word in words))])
+
+    # The same host may be mentioned in several options. Merge the entries that have the same address.
     unique, mentions = entries[: len(arguments)], entries[len(arguments) :]
     places = {entry.address.lower(): place for place, entry in enumerate(unique)}
     for entry in mentions:
@@ -72,6 +81,7 @@ def with_roles(
             raise UsageError(wrong.message, fix=f"give {wrong.expected}") from None
     if not unique:
         raise UsageError("no host is given", fix=f"give hosts as {host_entry.SYNTAX}")
+
     hosts = _named(unique, are_named_after_address=False)
     roles: dict[Role, list[GivenHost]] = {}
     for (role, _), entry in zip(words, mentions, strict=True):
@@ -80,7 +90,7 @@ def with_roles(
 
 
 def expanded(arguments: Sequence[str]) -> list[str]:
-    """The arguments with one for each host of a range. Raises UsageError."""
+    """Return the arguments with each range of hosts replaced by its hosts. Raise UsageError for a malformed range."""
     try:
         return [word for argument in arguments for word in host_range.expand(argument)]
     except Wrong as wrong:
@@ -88,6 +98,9 @@ def expanded(arguments: Sequence[str]) -> list[str]:
 
 
 def _named(entries: Sequence[HostEntry], *, are_named_after_address: bool) -> tuple[GivenHost, ...]:
+    """Return a host for each entry, with a default for a missing name, user or port. Raise UsageError for duplicate
+    names.
+    """
     taken = {entry.name for entry in entries if entry.name}
     hosts = []
     for entry in entries:
@@ -95,6 +108,7 @@ def _named(entries: Sequence[HostEntry], *, are_named_after_address: bool) -> tu
         name = entry.name or (free_name(taken) if is_numbered else name_of(entry.address))
         taken.add(name)
         hosts.append(GivenHost(name, entry.address, entry.user or "root", entry.port or 22))
+
     repeated = [name for name, times in Counter(host.name.lower() for host in hosts).items() if times > 1]
     if repeated:
         raise UsageError(f"the host {repeated[0]} is given twice")
@@ -102,6 +116,7 @@ def _named(entries: Sequence[HostEntry], *, are_named_after_address: bool) -> tu
 
 
 def _entry(argument: str) -> HostEntry:
+    """Parse one host from the command line, or raise UsageError. The message hides a password in the argument."""
     try:
         entry = host_entry.parse(argument)
     except Wrong as wrong:
@@ -123,13 +138,16 @@ def initial(
     domains: Sequence[str] = (),
     listed: Mapping[Role, Sequence[GivenHost]] | None = None,
 ) -> str:
-    """The text of an inventory for these hosts. `listed` has the hosts of the roles that the operator has chosen.
+    """Return the text of an inventory for these hosts, for a cluster with the name `cluster`.
 
-    Raises UsageError.
+    `listed` has the hosts of the roles that the operator has assigned, and the other roles are assigned by default.
+    `key_file` is the SSH key, and `domains` are those of the ingress. Raise UsageError if the name or a domain is
+    invalid.
     """
     listed = listed or {}
     user, port = usual_login(hosts)
     roles = _roles(hosts, listed, needs_ingress=bool(domains))
+
     lines = [
         "# The inventory of a cluster for mesosctl. The commented-out lines show other common keys;",
         "# `mesosctl validate --effective` lists all of them, with their values.",
@@ -151,10 +169,13 @@ def initial(
         "hosts:",
         *_hosts(hosts, roles, user, port),
     ]
+
     if roles[Role.INGRESS] and Role.INGRESS not in listed and not domains:
         lines += ["", *comment(INVENTORY.keys["optional_roles"].doc, ""), "optional_roles: [ingress]"]
     if secure:
         lines += ["", *_ingress(domains)]
+
+    # Show the other common keys as comments.
     for key in INVENTORY.keys.values():
         if key.common and key.name != "ssh":
             value = key.kind if isinstance(key.kind, Section) else flow(key.default)
@@ -174,6 +195,7 @@ def _ssh(user: str, port: int, key_file: Path | None) -> Iterator[str]:
 
 
 def _ingress(domains: Sequence[str]) -> list[str]:
+    """Return the lines of the `ingress` section with these domains, or a commented-out example if there are none."""
     key = OWN[Role.INGRESS].keys["domains"]
     assert isinstance(key.kind, ListOf)
     assert isinstance(key.kind.item, Text)
@@ -183,6 +205,7 @@ def _ingress(domains: Sequence[str]) -> list[str]:
 
 
 def _parsed(kind: Text, text: str, argument: str) -> str:
+    """Return `text` as parsed by `kind`, or raise a UsageError that quotes the command line's `argument`."""
     try:
         value: str = kind.parse(text)
     except Wrong as wrong:
@@ -191,7 +214,7 @@ def _parsed(kind: Text, text: str, argument: str) -> str:
 
 
 def free_name(taken: set[str]) -> str:
-    """The first of node1, node2 … that is not taken."""
+    """Return the first of node1, node2 and so on that is not taken."""
     number = 1
     while f"node{number}" in taken:
         number += 1
@@ -201,13 +224,20 @@ def free_name(taken: set[str]) -> str:
 def _roles(
     hosts: Sequence[GivenHost], listed: Mapping[Role, Sequence[GivenHost]], *, needs_ingress: bool
 ) -> dict[Role, Sequence[GivenHost]]:
-    """The hosts of each role. By default three servers, and agents; fewer hosts share the roles."""
+    """Return the hosts of each role, using `listed` where the operator has chosen them.
+
+    By default, the first three hosts run ZooKeeper, a master and Marathon, or only the first if there are fewer. Hosts
+    without any other role are agents. If that leaves no agent, or the cluster has at most three hosts and no listed
+    masters, all hosts are agents, unless agents were listed.
+    """
     masters = listed.get(Role.MASTER) or hosts[: _ENSEMBLE if len(hosts) >= _ENSEMBLE else 1]
     gets_ingress = needs_ingress or Role.MASTER not in listed
+
     with_role = {*masters, *(host for of_role in listed.values() for host in of_role)}
     agents = [*listed.get(Role.AGENT, ()), *(host for host in hosts if host not in with_role)]
     if Role.AGENT not in listed and (not agents or (Role.MASTER not in listed and len(hosts) <= _ENSEMBLE)):
         agents = list(hosts)
+
     return {
         Role.ZOOKEEPER: listed.get(Role.ZOOKEEPER, masters),
         Role.MASTER: masters,
@@ -223,6 +253,7 @@ def _roles(
 def _hosts(
     hosts: Sequence[GivenHost], roles: Mapping[Role, Sequence[GivenHost]], user: str, port: int
 ) -> Iterator[str]:
+    """Yield the lines of the `hosts` section. `user` and `port` are the SSH settings that all hosts share."""
     members = {role: set(of_role) for role, of_role in roles.items()}
     zookeeper_ids = count(1)
     for host in hosts:
@@ -237,7 +268,7 @@ def _hosts(
 
 
 def usual_login(hosts: Sequence[GivenHost]) -> tuple[str, int]:
-    """The user and the port that most hosts have."""
+    """Return the most common SSH user and the most common SSH port among the hosts."""
     user, port = (
         Counter(values).most_common(1)[0][0] for values in zip(*((h.user, h.port) for h in hosts), strict=True)
     )
@@ -245,7 +276,9 @@ def usual_login(hosts: Sequence[GivenHost]) -> tuple[str, int]:
 
 
 def own_login(host: GivenHost, user: str, port: int) -> dict[str, object]:
-    """The `ssh` key for a host that differs from this usual user and port."""
+    """Return the `ssh` settings of a host that differ from the shared `user` and `port`. They are empty if none
+    differ.
+    """
     return {
         **({"user": host.user, "sudo": host.user != "root"} if host.user != user else {}),
         **({"port": host.port} if host.port != port else {}),
@@ -253,7 +286,9 @@ def own_login(host: GivenHost, user: str, port: int) -> dict[str, object]:
 
 
 def _ssh_keys(user: str, *, has_key: bool) -> dict[str, Section | str]:
-    """The usual keys of `ssh` that are not written already."""
+    """Return an example value for each common key of `ssh` that is not already written, and that is of use to this
+    user.
+    """
     ssh = INVENTORY.keys["ssh"].kind
     assert isinstance(ssh, Section)
     written = {"user", "sudo"} if user != "root" else {"user", "sudo", "sudo_password"}
@@ -266,11 +301,14 @@ def _ssh_keys(user: str, *, has_key: bool) -> dict[str, Section | str]:
 
 
 def _commented(keys: dict[str, Section | str], indent: str) -> list[str]:
-    """Keys as comment lines that become YAML when `# ` is removed."""
+    """Return the keys as comment lines that become valid YAML when `# ` is removed."""
     return [f"{indent}# {line}" for name, kind in keys.items() for line in _usual(name, kind, "")]
 
 
 def _usual(name: str, kind: Section | str, indent: str) -> Iterator[str]:
+    """Yield the YAML lines of a key. `kind` is its value, or a section whose common keys are shown with example
+    values.
+    """
     if isinstance(kind, str):
         yield f"{indent}{name}: {kind}"
         return
@@ -283,21 +321,23 @@ def _usual(name: str, kind: Section | str, indent: str) -> Iterator[str]:
 
 
 def write_new(path: Path, text: str) -> None:
-    """Write an inventory to a new file, whole or not at all.
+    """Write an inventory to a new file, atomically.
 
-    Raises RefusedError if the file exists, and UsageError if the hosts do not make a valid cluster or the file cannot
-    be written.
+    Raise RefusedError if the file exists, and UsageError if the hosts do not make a valid cluster or the file cannot be
+    written.
     """
     errors = read_bytes(text.encode(), path, require_secrets=False).errors
     if errors:
         raise UsageError("the hosts do not form a cluster: " + "; ".join(problem.message for problem in errors))
     refuse_existing(path)
+
     temporary = path.with_name(f".{path.name}.{os.getpid()}")
     try:
         with temporary.open("x", encoding="utf-8") as file:
             file.write(text)
             file.flush()
             os.fsync(file.fileno())
+        # Unlike a rename, a link fails if somebody has created the file in the meantime.
         os.link(temporary, path)
         sync_folder(path.parent)
     except FileExistsError:
@@ -310,7 +350,7 @@ def write_new(path: Path, text: str) -> None:
 
 
 def refuse_existing(path: Path) -> None:
-    """Raises RefusedError if a file exists."""
+    """Raise RefusedError if the file exists."""
     if path.exists():
         raise _exists(path)
 

@@ -1,4 +1,8 @@
-"""Checks the names in `marathon.limits` and `mesos.master.limits`. A server does not start with an unknown one."""
+"""Checks the inventory's `marathon.limits` and `mesos.master.limits`, which adjust the limits on what clients send.
+
+Marathon and the master would not start with an unknown limit, so `mesosctl.inventory.checks` has it reported here
+first.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +15,9 @@ from mesosctl.shared.master_limits import MASTER_LIMITS
 
 
 def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report limits that are unknown or fixed, and any limits if the cluster does not run mesosctl's bundled
+    runtime.
+    """
     for path, chosen, limits in (
         (("marathon", "limits"), cluster.marathon.limits, MARATHON_LIMITS),
         (("mesos", "master", "limits"), cluster.mesos.master.limits, MASTER_LIMITS),

@@ -1,6 +1,10 @@
-"""The form of an inventory that lists its hosts by role. It is translated into the values of `hosts`.
+"""Translates an inventory's lists of hosts, such as `masters: [10.0.0.11]`, into the equivalent `hosts` mapping.
 
-The order of the lists means nothing: the hosts are sorted, so reordering changes no file on any host.
+An entry of a list is `[NAME=][USER@]ADDRESS[:PORT]`, where the port is that of SSH. In `zookeepers` it may also be
+copied from a zk:// address or from zoo.cfg. The same host may be "mentioned" in several lists, and its entries are
+merged. A "gateway" is an address whose SSH ports are forwarded to different hosts.
+
+The order of the lists means nothing. The hosts are sorted, so that reordering a list changes no file on any host.
 """
 
 from __future__ import annotations
@@ -22,7 +26,7 @@ from mesosctl.support.addresses import is_loopback
 
 
 class _Mention(NamedTuple):
-    """An entry of a list."""
+    """One entry of a list, with its position in the file and the role that the list stands for."""
 
     mark: Mark
     role: Role
@@ -31,7 +35,7 @@ class _Mention(NamedTuple):
 
 @dataclass(slots=True)
 class _Listed:
-    """A host, as far as its entries have described it."""
+    """A host with everything that its entries say about it, and the position of the first entry."""
 
     entry: HostEntry
     mark: Mark
@@ -39,18 +43,20 @@ class _Listed:
 
 
 def as_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[str, Any]]:
-    """Takes the lists out of an inventory's values, and returns the values that `hosts` would have.
+    """Remove the lists from an inventory's values, and return the values that `hosts` would have, by host name.
 
-    Later problems with a host point to its first entry.
+    The reader is told that each host is at its first entry, so that later problems with the host point to that line.
     """
     mentions = [_Mention(mark, role, entry) for role, key in LISTS.items() for entry, mark in values.pop(key, ())]
     mentions.sort(key=lambda mention: mention.mark)
+
     for mention in mentions:
         _take_zookeeper_parts(mention, values, reader)
     mentions = [_without_service_port(mention, values, reader) for mention in mentions]
     _refuse_other_client_ports(mentions, reader)
     if any(reader.broken((key,)) for key in LISTS.values()):
         reader.invalidate(("hosts", ANY))
+
     hosts: dict[str, dict[str, Any]] = {}
     gateways = _gateways(mentions)
     for listed in sorted(_merged(mentions, gateways, reader), key=_order):
@@ -62,6 +68,7 @@ def as_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[s
             reader.error(listed.mark, message, expected="a different name for each host")
             reader.invalidate(("hosts", ANY))
             continue
+
         ssh = _ssh(entry)
         hosts[name] = {"address": entry.address, "roles": tuple(listed.roles), "ssh": ssh}
         reader.place(("hosts", name), listed.mark)
@@ -71,7 +78,10 @@ def as_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[s
 
 
 def name_of(address: str) -> str:
-    """The name of a host that is given none. Colons cannot be part of a name, so 2001:db8::1 becomes ip-2001-db8--1."""
+    """Return the default name of a host, which is its address.
+
+    A name cannot contain colons, so the IPv6 address 2001:db8::1 becomes ip-2001-db8--1.
+    """
     if ":" not in address:
         return address
     name = "ip-" + address.replace(":", "-")
@@ -79,7 +89,11 @@ def name_of(address: str) -> str:
 
 
 def _gateways(mentions: Sequence[_Mention]) -> set[str]:
-    """The addresses whose SSH ports each lead to another host: those with several, and loopback beside other hosts."""
+    """Return the addresses at which each SSH port leads to a different host.
+
+    One kind is an address that is listed with several ports. The other is a loopback address that is always listed with
+    a port, in an inventory that has other addresses too.
+    """
     ports: dict[str, set[int]] = {}
     for mention in mentions:
         if mention.entry.port:
@@ -93,15 +107,21 @@ def _gateways(mentions: Sequence[_Mention]) -> set[str]:
 
 
 def _take_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> None:
-    """The ports of a line of zoo.cfg become the ensemble's. The path of a zk:// address must be one that it has."""
+    """Handle the extra parts of an entry that was copied from ZooKeeper's own configuration.
+
+    The peer and election ports of a zoo.cfg line become those of the whole ensemble in `values`. The path of a zk://
+    address must be the one that Mesos or Marathon uses.
+    """
     entry, zookeeper = mention.entry, values.get("zookeeper", Zookeeper())
     if entry.is_for_zookeeper and mention.role is not Role.ZOOKEEPER:
         reader.error(mention.mark, "an address of ZooKeeper belongs in `zookeepers`")
         return
+
     paths = (values.get("mesos", Mesos()).zk_path, values.get("marathon", MarathonSettings()).zk_path)
     if entry.zk_path and entry.zk_path not in paths:
         expected = f"{paths[0]}, or `mesos.zk_path: {entry.zk_path}`"
         reader.error(mention.mark, f"the masters do not use the path {entry.zk_path}", expected=expected)
+
     for key, port in zip(("peer_port", "election_port"), entry.peer_ports, strict=False):
         if not reader.given(("zookeeper", key)):
             reader.place(("zookeeper", key), mention.mark)
@@ -112,10 +132,15 @@ def _take_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: Set
 
 
 def _without_service_port(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> _Mention:
-    """The guide writes a master as HOST:5050. That is the port of the listed service, where sshd cannot be."""
+    """Return the mention without its port, if that is the port of the listed service and so cannot be sshd's.
+
+    The install guide writes a master as HOST:5050, for example. The usual port of another service is kept as the SSH
+    port, with a warning.
+    """
     port, declared = mention.entry.port, _service_ports(values)
     if port == declared.get(mention.role):
         return mention._replace(entry=mention.entry._replace(port=None))
+
     services = {number: role for ports in (_service_ports({}), declared) for role, number in ports.items()}
     if port in services:
         message = f"mesosctl will connect to port {port} with SSH, but that is a usual port of {LISTS[services[port]]}"
@@ -134,7 +159,10 @@ def _service_ports(values: dict[str, Any]) -> dict[Role, int]:
 
 
 def _refuse_other_client_ports(mentions: Sequence[_Mention], reader: SettingsReader) -> None:
-    """A port that is left in a zk:// address would be taken for that of sshd."""
+    """If `zookeepers` was given as a zk:// address, report each port in it that is not ZooKeeper's client port.
+
+    The client port has been removed by now, and any other would be mistaken for the SSH port.
+    """
     servers = [mention for mention in mentions if mention.role is Role.ZOOKEEPER]
     if not any(server.entry.scheme for server in servers):
         return
@@ -145,7 +173,7 @@ def _refuse_other_client_ports(mentions: Sequence[_Mention], reader: SettingsRea
 
 
 def _merged(mentions: Sequence[_Mention], gateways: Collection[str], reader: SettingsReader) -> list[_Listed]:
-    """One host for all entries with the same address, and behind a gateway with the same port."""
+    """Return one host for all entries with the same address, or behind a gateway with the same address and port."""
     hosts: dict[tuple[str, int | None], _Listed] = {}
     entries = host_entry.with_addresses([mention.entry for mention in mentions])
     for (mark, role, _), entry in zip(mentions, entries, strict=True):
@@ -162,6 +190,8 @@ def _merged(mentions: Sequence[_Mention], gateways: Collection[str], reader: Set
             listed.entry = host_entry.merged(listed.entry, entry)
         except Wrong as wrong:
             reader.error(mark, wrong.message, expected=wrong.expected)
+
+    # Roles that run on the masters by default do so if the inventory has no list for them.
     implied = [role for role in ON_THE_MASTERS if not reader.given((LISTS[role],))]
     for listed in hosts.values():
         if Role.MASTER in listed.roles:
@@ -170,7 +200,7 @@ def _merged(mentions: Sequence[_Mention], gateways: Collection[str], reader: Set
 
 
 def _order(listed: _Listed) -> tuple[bool, int, int, str, int]:
-    """Servers first, then by address."""
+    """Return a key that sorts the hosts with a master, ZooKeeper or Marathon first, and then by address and port."""
     is_server, port = bool(listed.roles & {Role.MASTER, Role.ZOOKEEPER, Role.MARATHON}), listed.entry.port or 0
     try:
         address = ip_address(listed.entry.address)

@@ -1,4 +1,9 @@
-"""Reads an inventory file into a `DeclaredCluster`, or reports all of its problems at once."""
+"""Reads an inventory file into a `DeclaredCluster`, or reports all of its problems at once.
+
+The YAML is parsed, each value is checked by itself, the cluster is assembled, and then the values are checked against
+each other. `load_inventory` returns the cluster or raises an error. `read` and `read_bytes` return a `Loaded`, which
+has the warnings too.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +28,7 @@ from mesosctl.support.text import as_it_looks, invisible_characters
 
 MAX_SIZE = 16 * 1024 * 1024
 MAX_INVISIBLE = 10
-"""Lines with invisible characters that are reported. A pasted inventory may have them in every line."""
+"""How many lines with invisible characters are reported. A pasted inventory may have them in every line."""
 
 
 @frozen()
@@ -34,9 +39,9 @@ class Loaded:
     problems: tuple[InventoryProblem, ...]
     """Errors and warnings, in the file's order."""
     files: tuple[Path, ...] = ()
-    """Files that it names: secrets, keys and certificates. They need not exist."""
+    """The files that the inventory refers to: secrets, keys and certificates. They need not exist."""
     lines: Mapping[KeyPath, int] = field(default_factory=dict, hash=False)
-    """The line of each key that it sets."""
+    """The line of each key that the inventory sets."""
 
     @property
     def errors(self) -> tuple[InventoryProblem, ...]:
@@ -50,11 +55,11 @@ class Loaded:
 def load_inventory(
     path: Path, *, require_secrets: bool = True, uses_proxy: bool = True, copies_secrets: bool = True
 ) -> DeclaredCluster:
-    """The cluster that an inventory declares. Raises InvalidInventory with every problem.
+    """Return the cluster that an inventory declares, or raise InvalidInventory with every problem.
 
-    Without `require_secrets` a secret whose variable or file is missing has the value None instead of being an error.
-    Without `uses_proxy` that holds for the proxy's password, and without `copies_secrets` for the secrets that
-    mesosctl only copies to hosts.
+    Normally it is an error if the variable or file of a secret is missing. With `require_secrets=False`, such a secret
+    gets the value None instead. `uses_proxy=False` allows that only for the proxy's password, and
+    `copies_secrets=False` only for the secrets that mesosctl merely copies to hosts.
     """
     loaded = read(path, require_secrets=require_secrets, uses_proxy=uses_proxy, copies_secrets=copies_secrets)
     if loaded.cluster is None:
@@ -70,7 +75,10 @@ def read(
     uses_proxy: bool = True,
     copies_secrets: bool = True,
 ) -> Loaded:
-    """Like `load_inventory`, but returns the problems, warnings included. Raises nothing."""
+    """Read an inventory like `load_inventory`, but return its errors and warnings instead of raising.
+
+    With `require_logins`, the secrets for SSH and sudo must have values too.
+    """
     try:
         with path.open("rb") as file:
             data = file.read(MAX_SIZE + 1)
@@ -79,6 +87,7 @@ def read(
         return _unreadable(path, f"the inventory cannot be read: {reason}")
     if len(data) > MAX_SIZE:
         return _unreadable(path, f"the inventory is larger than {MAX_SIZE // 1024 // 1024} MiB")
+
     return read_bytes(
         data,
         path,
@@ -99,9 +108,9 @@ def read_bytes(
     copies_secrets: bool = True,
     alone: Mapping[str, str] = NOTHING,
 ) -> Loaded:
-    """Like `read`, for the present or future content of the file `path`.
+    """Like `read`, but for `data`, which is the present or future content of the file `path`.
 
-    `alone` has the addresses of further hosts by their names: hosts without a role, which no file can declare.
+    `alone` adds hosts without any role, which no file can declare. It has their addresses by name.
     """
     reader = SettingsReader(
         path.absolute().parent,
@@ -113,6 +122,8 @@ def read_bytes(
     )
     source = Source(path, data, reader)
     cluster = _cluster(source.text, path, reader, alone) if source.text is not None else None
+
+    # Invisible characters cause puzzling errors. To see whether they are the cause, read the text again as it looks.
     findings = list(reader.findings)
     if source.text and (invisible := list(invisible_characters(source.lines))[:MAX_INVISIBLE]):
         places = [(nodes.Mark(place.line, place.column), f"{place.description}; {place.fix}") for place in invisible]
@@ -125,34 +136,45 @@ def read_bytes(
             copies_secrets=copies_secrets,
             alone=alone,
         )
+
         errors = {finding.message for finding in findings if finding.severity is Severity.ERROR}
-        if errors - {problem.message for problem in retyped.errors}:  # they are symptoms, and would mislead
+        # Some errors have disappeared, so they were only symptoms. Showing them would mislead.
+        if errors - {problem.message for problem in retyped.errors}:
             findings = [UnplacedProblem(Severity.ERROR, mark, message) for mark, message in places]
         else:  # the character may be meant, as in a password
             findings += [UnplacedProblem(Severity.WARNING, mark, message) for mark, message in places]
+
     problems = source.problems(findings)
     failed = any(problem.severity is Severity.ERROR for problem in problems)
     return Loaded(None if failed else cluster, problems, tuple(reader.files), reader.lines())
 
 
 def _cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, str]) -> DeclaredCluster | None:
+    """Parse, assemble and check an inventory, and report its problems to the reader.
+
+    Return None if the text is not a YAML mapping. Otherwise a cluster is returned even if there are errors.
+    """
     root = parse_yaml(text, reader.malformed)
     if root is None:
         if not reader.findings:
             reader.error(nodes.Mark(1, 1), "the inventory is empty", expected=INVENTORY.expected)
             return None
-        from mesosctl.inventory import other_formats  # only a broken file needs it
+        # Imported here, because only a file with a syntax error needs it.
+        from mesosctl.inventory import other_formats
 
         if mistake := other_formats.explain(text, list(reader.findings)[-1].mark):
             reader.findings = {mistake: None}
         return None
+
     values = INVENTORY.values(normalize_list_keys(root), (), reader)
     if values is None:
         return None
     if alone:
         values["hosts"] = {**values.get("hosts", {}), **{name: {"address": alone[name]} for name in alone}}
+
     cluster = assemble(values, path, reader)
     check(cluster, reader)
+    # Add what earlier runs have learned from the hosts.
     return learned.apply_to(cluster, learned.read(ClusterState(cluster.state_dir)))
 
 

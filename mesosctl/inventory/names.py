@@ -1,4 +1,7 @@
-"""Checks the section `names`."""
+"""Checks the inventory's section `names`, which gives apps DNS names and virtual IP addresses (VIPs).
+
+`mesosctl.inventory.checks` calls this if names are enabled and the cluster has agents.
+"""
 
 from __future__ import annotations
 
@@ -12,19 +15,27 @@ from mesosctl.settings.reader import SettingsReader
 
 
 def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+    """Report to the reader what would keep DNS names from working.
+
+    They need mesosctl's bundled runtime and a Marathon. If Marathon has a password, the cluster must be secured. No
+    host may have an address in `names.network`.
+    """
     key, off = ("names", "enabled"), "enabled: false"
     if not cluster.can(Capability.NAMES):
         message = "names need the bundled runtime, so tasks will not get them"
         reader.complain(key, message, involved=(("distribution",),), severity=Severity.WARNING, expected=off)
         return
+
     if not cluster.with_role(Role.MARATHON):
         reader.complain(key, "names need Marathon, and no host has the role marathon", expected=off)
     if not cluster.secure and "http_credentials" in cluster.marathon.flags:
         message = "every agent would need Marathon's only password, because the cluster is not secured"
         reader.complain(key, message, involved=(("secure",),), expected=f"secure: true, or {off}")
+
     network = IPv4Network(cluster.names.network)
     for host in cluster.hosts:
-        with suppress(ValueError):  # its address is a name
+        # The address may be a host name, which is skipped.
+        with suppress(ValueError):
             if ip_address(host.address) in network:
                 message = f"names.network {network} has the address of `{host.name}`"
                 reader.complain(key, message, expected="a names.network that the hosts do not use")

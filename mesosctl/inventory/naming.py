@@ -1,4 +1,8 @@
-"""Writes the name that `mesosctl.inventory.unnamed` has derived into the inventory, so that the file can move."""
+"""Writes the cluster's name into an inventory that has none.
+
+Until then, `mesosctl.inventory.unnamed` derives the name from the file's path and its masters. The name selects the
+cluster's state folder on this machine. Once it is in the file, the file can be moved and the masters can change.
+"""
 
 from __future__ import annotations
 
@@ -10,15 +14,18 @@ from mesosctl.model.state import ClusterState, lines_of
 
 
 def claim(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
-    """Give an unnamed inventory its name for good, and note the servers of a cluster that was named in this way.
+    """Write the derived name into an unnamed inventory. Return a message for the operator, or "" if there is none.
 
-    `is_new` says that another edit has just written the name. Returns what the operator should know, or "". Several
-    processes may call this at once. Raises MesosctlError if the cluster's state cannot be written.
+    For a cluster that was named in this way, also keep the list of its servers in the state folder up to date. `is_new`
+    says that another edit has just written the name.
+
+    Several processes may call this at once. Raise MesosctlError if the cluster's state folder cannot be written.
     """
     state, servers = ClusterState(cluster.state_dir), folders.server_routes(cluster)
     is_new = is_new or cluster.origins.is_unnamed
     if not is_new and (not state.members.exists() or set(lines_of(state.members)) == servers):
         return ""
+
     with state_folder(state):
         try:
             data = edit.read(cluster.path)
@@ -32,6 +39,7 @@ def claim(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
             )
         if name in (None, cluster.name):
             write_private(state.members, "".join(f"{server}\n" for server in sorted(servers)))
+
     return (
         f"the cluster is named {cluster.name}; {cluster.path.name} now says so. Commit that line"
         if name is None

@@ -1,4 +1,8 @@
-"""Recognizes Ansible's habits in a file that is not valid YAML, where the parser's own message would not help."""
+"""Explains YAML syntax errors that come from writing an inventory as one would for Ansible.
+
+The parser's own message would not help with those. Two mistakes are recognized: an inventory in Ansible's INI format,
+and a range of hosts without quotes inside `[…]`.
+"""
 
 from __future__ import annotations
 
@@ -13,16 +17,21 @@ from mesosctl.settings.reader import UnplacedProblem
 
 _SECTION = re.compile(r"\[([\w:.-]+)\]")
 _LISTS = {str(role): key for role, key in LISTS.items()} | {"slave": "agents", "worker": "agents", "zk": "zookeepers"}
-"""Our lists, by a word in the name of a group."""
+"""The key of mesosctl's list of hosts, such as `agents`, for each word that may occur in the name of an Ansible
+group.
+"""
 
 
 def explain(text: str, syntax_error: Mark) -> UnplacedProblem | None:
-    """The mistake behind a syntax error, if it is a known one."""
+    """Return the problem that caused the syntax error at this position, or None if it is not one of the known
+    mistakes.
+    """
     lines = dict(enumerate(text.splitlines(), start=1))
     content = {number: line.strip() for number, line in lines.items() if line.strip()[:1] not in ("", "#", ";")}
     if content and _SECTION.fullmatch(content[min(content)]):
         message = "this is an inventory of Ansible in the INI format; mesosctl reads YAML"
         return UnplacedProblem(Severity.ERROR, Mark(min(content), 1), message, _as_lists(list(content.values())))
+
     for word in re.finditer(rf"[\w.@-]+{NUMBERS}[\w.:-]*", lines.get(syntax_error.line, "")):
         if word.start() < syntax_error.column <= word.end():
             message = "YAML needs quotes around a range inside `[…]`"
@@ -32,7 +41,7 @@ def explain(text: str, syntax_error: Mark) -> UnplacedProblem | None:
 
 
 def _as_lists(lines: list[str]) -> str:
-    """The groups of an INI file that are named after a role, as our lists."""
+    """Return advice that shows the INI groups that are named after a role as mesosctl's lists, or else an example."""
     lists: dict[str, list[str]] = {}
     key = None
     for line in lines:

@@ -1,4 +1,8 @@
-"""Finds ports that two services of a host share, or that are also offered to tasks."""
+"""Checks an inventory for ports that two services of a host would share, or that an agent would also offer to tasks.
+
+`mesosctl.inventory.checks` calls this. Problems are not raised, but reported to the `SettingsReader` with the path of
+the key at fault.
+"""
 
 from __future__ import annotations
 
@@ -13,12 +17,16 @@ from mesosctl.tasks.ports import ZOOKEEPER_SETTINGS, Port, is_port, listening
 
 
 def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report ports that two services of one host would share, once for each pair of keys."""
+    """Report invalid ports in `zookeeper.settings`, and all port conflicts on the hosts.
+
+    Two services with the same port are reported once, with the hosts on which they clash.
+    """
     for name in ZOOKEEPER_SETTINGS:
         value = cluster.zookeeper.settings.get(name)
         if value is not None and not is_port(value):
             path = ("zookeeper", "settings", name)
             reader.complain(path, f"`{name}` is not a port", expected="a whole number from 1 to 65535")
+
     clashes: dict[tuple[Port, Port], list[str]] = {}
     for host in cluster.hosts:
         seen: dict[int, Port] = {}
@@ -27,7 +35,9 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
             if first is not port:
                 clashes.setdefault((first, port), []).append(host.name)
         _offered(cluster, host, seen, reader)
+
     for (first, second), names in clashes.items():
+        # Point to a key that the inventory really sets, if there is one.
         culprit = second if reader.given(second.path) or not reader.given(first.path) else first
         on = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
         reader.complain(
@@ -39,19 +49,23 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _listening(cluster: DeclaredCluster, host: Host, reader: SettingsReader) -> Iterator[Port]:
-    """The ports of a host, sshd's with the key that sets it for this host."""
+    """Yield the ports on which a host's services listen. The port of sshd gets the path of the key that sets it
+    here.
+    """
     for port in listening(cluster, host):
         yield replace(port, path=ssh_path(host, "port", reader)) if port.program == "sshd" else port
 
 
 def ssh_path(host: Host, key: str, reader: SettingsReader) -> KeyPath:
-    """The key that sets a host's SSH setting: at the host, or in the defaults."""
+    """Return the path of the key that decides an SSH setting of a host: its own key if it has one, or else the shared
+    one.
+    """
     own = ("hosts", host.name, "ssh", key)
     return own if reader.given(own) else ("ssh", key)
 
 
 def _offered(cluster: DeclaredCluster, host: Host, taken: dict[int, Port], reader: SettingsReader) -> None:
-    """An agent must not offer to its tasks a port on which a service of the host listens."""
+    """Warn if an agent offers its tasks a port on which one of the host's services listens."""
     if not host.has(Role.AGENT):
         return
     path = host.origin("resources", "ports")
