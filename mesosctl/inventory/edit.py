@@ -59,8 +59,8 @@ def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
     with _or_by_hand(path, f"delete the host {name} {where}, then bootstrap"):
         mentions = (*_lists(document), *_sets(document))
         document = document.with_items(dict.fromkeys(mentions, _replacing(host, lambda entry: [])))
-        for own in _own_entries(document, host):
-            document = document.without_key(own)
+        for entry_path in _own_entries(document, host):
+            document = document.without_key(entry_path)
         if not cluster.origins.has_lists:
             document = document.without_key(("hosts", name))
         document = _keeping_names(document, cluster, leaving=name)
@@ -108,8 +108,8 @@ def with_successor(
             _sets(document), succeeded(in_set)
         )
         document = document.with_items(changes)
-        for own in _own_entries(document, host):
-            document = _with_copy_of_settings(document, own, in_set(own[-1]), keep=keep)
+        for entry_path in _own_entries(document, host):
+            document = _with_copy_of_settings(document, entry_path, in_set(entry_path[-1]), keep=keep)
         if not cluster.origins.has_lists:
             document = _with_copy_of_host(document, old, HostEntry(address, new), zookeeper_id, keep=keep)
         document = _keeping_names(document, cluster, leaving="" if keep else old)
@@ -140,11 +140,11 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
         ssh = settings.pop("ssh", {})
         settings.pop("zookeeper_id", None)
         name = None if member.name == name_of(member.address) else member.name
-        way_in = HostEntry(member.address, port=int(ssh.get("port", 0)) or None)
+        list_entry = HostEntry(member.address, port=int(ssh.get("port", 0)) or None)
         # The host is one of several behind the same address.
         if "address" in ssh:
-            name, way_in = member.name, host_entry.parse(ssh["address"])
-        item = host_entry.text(way_in._replace(name=name, user=ssh.get("user")))
+            name, list_entry = member.name, host_entry.parse(ssh["address"])
+        item = host_entry.text(list_entry._replace(name=name, user=ssh.get("user")))
         for role in map(Role, member.roles):
             key = find_list_key(document.node(()), role)
             # If a role that runs on the masters by default has no list, do not create one.
@@ -158,9 +158,9 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
             # The key has been empty since the host was deleted.
             if document.node((host_settings.KEY,)):
                 document = document.without_key((host_settings.KEY,))
-            own = {member.name: settings}
+            settings_by_host = {member.name: settings}
             written = f"\n  {flow(member.name)}: {flow(settings)}"
-            document = document.with_key((host_settings.KEY,), own, written, line=document.end_line)
+            document = document.with_key((host_settings.KEY,), settings_by_host, written, line=document.end_line)
     return document.data
 
 
@@ -206,8 +206,8 @@ def with_secure(path: Path, value: bool | str) -> bytes:
         document = Document(read(path))
         if document.node(("secure",)):
             return document.with_value(("secure",), text).data
-        names = (document.line_numbers((key,)).start + 1 for key in _NAME_KEYS if document.node((key,)))
-        return document.with_key(("secure",), text, text, line=next(names, 0)).data
+        lines_below_name = (document.line_numbers((key,)).start + 1 for key in _NAME_KEYS if document.node((key,)))
+        return document.with_key(("secure",), text, text, line=next(lines_below_name, 0)).data
 
 
 def name_in(data: bytes) -> str | None:
@@ -241,9 +241,9 @@ def with_edition(path: Path, data: bytes, number: int) -> bytes:
             return data
         if document.node(("defaults",)):
             return document.with_value(("defaults",), str(number)).data
-        names = (document.line_numbers((key,)).start + 1 for key in _NAME_KEYS if document.node((key,)))
+        lines_below_name = (document.line_numbers((key,)).start + 1 for key in _NAME_KEYS if document.node((key,)))
         written = f"{number}  # the edition of the defaults that this cluster has"
-        return document.with_key(("defaults",), str(number), written, line=next(names, 0)).data
+        return document.with_key(("defaults",), str(number), written, line=next(lines_below_name, 0)).data
 
 
 def with_proxy(path: Path, url: ProxyUrl) -> bytes:
@@ -264,8 +264,8 @@ def with_proxy(path: Path, url: ProxyUrl) -> bytes:
             return document.data
 
         for key in schemes or [("proxy",)]:
-            login = re.match(r".*@", str(document.value(key)).split("://", 1)[-1])
-            address = str(url).replace("://", f"://{login[0] if login else ''}", 1)
+            credentials = re.match(r".*@", str(document.value(key)).split("://", 1)[-1])
+            address = str(url).replace("://", f"://{credentials[0] if credentials else ''}", 1)
             document = document.with_value(key, address, written=_url(address))
         return document.data
 
@@ -321,9 +321,9 @@ def _login_of(document: Document, peer: Host | None, cluster: DeclaredCluster) -
 
     Without a peer, return only the settings for the key file, from the first host.
     """
-    own = document.value(("hosts", (peer or cluster.hosts[0]).name, "ssh")) or {}
+    ssh = document.value(("hosts", (peer or cluster.hosts[0]).name, "ssh")) or {}
     keys = (*_KEY_FILE, *_OF_ACCOUNT) if peer else _KEY_FILE
-    return {key: own[key] for key in keys if own.get(key) is not None}
+    return {key: ssh[key] for key in keys if ssh.get(key) is not None}
 
 
 def _lists(document: Document) -> list[KeyPath]:
@@ -423,8 +423,10 @@ def _without_key(lines: list[str], key: str) -> Iterator[str]:
     for line in lines:
         text = line.lstrip()
         indent = len(line) - len(text)
-        if key_indent is not None and (indent > key_indent or (indent == key_indent and text.startswith("- "))):
-            continue
+        if key_indent is not None:
+            is_item_of_key = indent == key_indent and text.startswith("- ")
+            if indent > key_indent or is_item_of_key:
+                continue
         key_indent = indent if text.startswith(f"{key}:") else None
         if key_indent is None:
             yield line
@@ -441,15 +443,15 @@ def _checked(before: DeclaredCluster, data: bytes) -> bytes:
             f"the remaining hosts would not form a cluster: {problems}", fix="give its roles to other hosts first"
         )
 
-    ids = {host.name: host.zookeeper_id for host in before.hosts}
-    moved = [
-        f"{host.name}: {ids[host.name]}"
+    old_ids = {host.name: host.zookeeper_id for host in before.hosts}
+    renumbered = [
+        f"{host.name}: {old_ids[host.name]}"
         for host in loaded.cluster.hosts
-        if ids.get(host.name, host.zookeeper_id) != host.zookeeper_id
+        if old_ids.get(host.name, host.zookeeper_id) != host.zookeeper_id
     ]
-    if moved and not before.origins.has_lists:
+    if renumbered and not before.origins.has_lists:
         raise RefusedError(
             "ZooKeeper's ids follow the order of the hosts, and would change",
-            fix=f"first set zookeeper_id explicitly for each host ({', '.join(moved)})",
+            fix=f"first set zookeeper_id explicitly for each host ({', '.join(renumbered)})",
         )
     return data

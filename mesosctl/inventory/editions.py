@@ -152,10 +152,10 @@ def with_first_edition(cluster: DeclaredCluster, reader: SettingsReader) -> Decl
     keys = (default.key for edition in EDITIONS.values() for default in edition if reader.mentions(default.path))
     cluster = replace(cluster, origins=replace(cluster.origins, overridden=frozenset(keys)))
 
-    with_them = _with_defaults(cluster, EDITIONS[FIRST])
+    with_defaults = _with_defaults(cluster, EDITIONS[FIRST])
     if cluster.defaults:
-        return with_them
-    return replace(cluster, origins=replace(cluster.origins, missing_defaults=with_them.origins.edition))
+        return with_defaults
+    return replace(cluster, origins=replace(cluster.origins, missing_defaults=with_defaults.origins.edition))
 
 
 def in_edition(cluster: AnyCluster, number: int) -> AnyCluster:
@@ -164,14 +164,14 @@ def in_edition(cluster: AnyCluster, number: int) -> AnyCluster:
     The defaults of all later editions are removed first, so this can also go back to an earlier edition.
     """
     later = [default for edition, defaults in EDITIONS.items() if edition > FIRST for default in defaults]
-    keys = {default.key for default in later}
-    wanted = [
-        default
-        for edition, defaults in EDITIONS.items()
-        for default in defaults
-        if edition <= number and default.key in keys
-    ]
-    return replace(_with_defaults(_without_defaults(cluster, later), wanted), defaults=number)
+    later_keys = {default.key for default in later}
+
+    # This includes the first edition's value of any key that a later edition changes.
+    to_apply: list[Default] = []
+    for edition, defaults in EDITIONS.items():
+        if edition <= number:
+            to_apply += [default for default in defaults if default.key in later_keys]
+    return replace(_with_defaults(_without_defaults(cluster, later), to_apply), defaults=number)
 
 
 def _with_defaults(cluster: AnyCluster, defaults: Iterable[Default]) -> AnyCluster:
@@ -181,7 +181,8 @@ def _with_defaults(cluster: AnyCluster, defaults: Iterable[Default]) -> AnyClust
     """
     applied, left_out = set(cluster.origins.edition), list(cluster.origins.left_out)
     for default in defaults:
-        if default.key in cluster.origins.overridden or (default.role and not cluster.with_role(default.role)):
+        lacks_role = default.role and not cluster.with_role(default.role)
+        if default.key in cluster.origins.overridden or lacks_role:
             continue
 
         left_out = [earlier for earlier in left_out if earlier.key != default.key]

@@ -70,11 +70,11 @@ def effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, int]) -
     `lines` has the line of each key that the inventory sets, as in `Loaded.lines`.
     """
     listing = _Listing(cluster, lines)
-    own = {role: cluster.settings(section.model) for role, section in OWN.items()}
+    component_settings = {role: cluster.settings(section.model) for role, section in OWN.items()}
     settings: list[EffectiveSetting] = []
     for name, key in INVENTORY.keys.items():
-        if name in own:
-            settings += listing.of_value((name,), own[name], key.default, key.kind)  # type: ignore[index]
+        if name in component_settings:
+            settings += listing.of_value((name,), component_settings[name], key.default, key.kind)  # type: ignore[index]
         elif name != "hosts" and hasattr(cluster, name):
             settings += listing.of_value((name,), getattr(cluster, name), key.default, key.kind)
     for host in cluster.hosts:
@@ -114,13 +114,14 @@ class _Listing:
         yield self._setting((*path, "address"), host.address, line=self._lines.get((*path, "address"), line))
         yield self._setting((*path, "roles"), sorted(host.roles), line=self._lines.get((*path, "roles"), line))
         if host.zookeeper_id:
-            of_id = (*path, "zookeeper_id")
-            yield self._setting(of_id, host.zookeeper_id, line=self._lines.get(of_id))
+            id_path = (*path, "zookeeper_id")
+            yield self._setting(id_path, host.zookeeper_id, line=self._lines.get(id_path))
 
         for name, key in SSH.keys.items():
-            value, place = getattr(host.ssh, name), (*path, "ssh", name)
-            if (line := self._lines.get(place) or self._lines.get(("ssh", name))) or name in ("user", "port", "sudo"):
-                yield self._setting(place, value, is_built_in=value == key.default, line=line)
+            value, ssh_path = getattr(host.ssh, name), (*path, "ssh", name)
+            line = self._lines.get(ssh_path) or self._lines.get(("ssh", name))
+            if line or name in ("user", "port", "sudo"):
+                yield self._setting(ssh_path, value, is_built_in=value == key.default, line=line)
 
         for (name, *inner), origin in host.origins.items():
             value = getattr(host, name)[inner[0]] if inner else getattr(host, name)

@@ -23,14 +23,15 @@ def told_apart(hosts: Sequence[Host]) -> tuple[Host, ...]:
     The gateway and the forwarded port move to the host's `ssh.address`, so that only SSH uses them.
     """
     direct = [host for host in hosts if not host.ssh.address]
-    ways_in = Counter((host.entry.lower(), host.ssh.port) for host in direct)
-    ports = Counter(address for address, _ in ways_in)
-    # Two hosts at the same port are a mistake, which the checks report with the address as it was written.
-    behind = {
-        host.name
-        for host in direct
-        if ports[host.entry.lower()] > 1 and ways_in[host.entry.lower(), host.ssh.port] == 1
-    }
+    hosts_per_port = Counter((host.entry.lower(), host.ssh.port) for host in direct)
+    ports_per_address = Counter(address for address, _ in hosts_per_port)
+
+    behind: set[str] = set()
+    for host in direct:
+        is_gateway = ports_per_address[host.entry.lower()] > 1
+        # Two hosts at the same port are a mistake. Leave them, so that the checks report the address as it was written.
+        if is_gateway and hosts_per_port[host.entry.lower(), host.ssh.port] == 1:
+            behind.add(host.name)
 
     # If only one host remains behind a gateway, it is recognized by its name, which still contains the port.
     behind |= {host.name for host in direct if host.name == forwarded_name(host.entry, host.ssh.port)}

@@ -77,20 +77,20 @@ def applied(
 
     `own` has the entries of the top-level `hosts` by host name, and `entries` those of `host_settings`.
     """
-    by_word = {word: host for host in hosts for word in (host.address, host.name)}
+    hosts_by_word = {word: host for host in hosts for word in (host.address, host.name)}
 
     # Collect the two layers of each host. A layer has the values of each of its entries, by the entry's path.
-    of_sets: dict[str, dict[KeyPath, Values]] = {host.name: {} for host in hosts}
-    of_host: dict[str, dict[KeyPath, Values]] = {host.name: {} for host in hosts}
+    set_layers: dict[str, dict[KeyPath, Values]] = {host.name: {} for host in hosts}
+    own_layers: dict[str, dict[KeyPath, Values]] = {host.name: {} for host in hosts}
     for name, values in entries.items():
-        layer = of_sets if "hosts" in values else of_host
-        for host in _members(name, values, by_word, reader):
+        layer = set_layers if "hosts" in values else own_layers
+        for host in _members(name, values, hosts_by_word, reader):
             layer[host.name][KEY, name] = values
     for host in hosts:
-        of_host[host.name]["hosts", host.name] = own[host.name]
+        own_layers[host.name]["hosts", host.name] = own[host.name]
 
-    hosts = [_with_layers(host, (of_sets[host.name], of_host[host.name]), reader) for host in hosts]
-    addresses = _given_addresses(entries, by_word, reader)
+    hosts = [_with_layers(host, (set_layers[host.name], own_layers[host.name]), reader) for host in hosts]
+    addresses = _given_addresses(entries, hosts_by_word, reader)
     return tuple(_at_address(host, addresses.get(host.name, host.address)) for host in hosts)
 
 
@@ -106,7 +106,7 @@ def _given_addresses(
         address = values.get("address")
         if not address:
             continue
-        holders = [other for other, given in addresses.items() if given == address]
+        holders = [other for other, other_address in addresses.items() if other_address == address]
         holders += [by_word[address].name] if address in by_word else []
 
         if "hosts" in values:
@@ -204,11 +204,11 @@ def _check_role(host: Host, reader: SettingsReader) -> None:
     """Report the settings for agents on a host that is not an agent."""
     if host.has(Role.AGENT) or not host.roles:
         return
-    for setting, place in host.origins.items():
+    for setting, key_path in host.origins.items():
         # Earlier releases accepted these two keys in `hosts` for any host, so they must stay valid.
-        is_released = place[0] == "hosts" and setting[0] in ("attributes", "resources")
-        if setting[0] not in _OF_ANY_HOST and not is_released:
-            reader.complain(place, f"`{setting[0]}` is a setting of agents, and `{host.name}` is not an agent")
+        is_tolerated = key_path[0] == "hosts" and setting[0] in ("attributes", "resources")
+        if setting[0] not in _OF_ANY_HOST and not is_tolerated:
+            reader.complain(key_path, f"`{setting[0]}` is a setting of agents, and `{host.name}` is not an agent")
 
 
 def _check_regions(cluster: DeclaredCluster, reader: SettingsReader) -> None:

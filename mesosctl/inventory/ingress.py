@@ -26,15 +26,15 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 def _prerequisites(cluster: DeclaredCluster, settings: Ingress, reader: SettingsReader) -> None:
     """Report an ingress without Marathon, and settings that need a cluster with `secure: true`."""
-    roles = ("hosts", cluster.with_role(Role.INGRESS)[0].name, "roles")
+    roles_key = ("hosts", cluster.with_role(Role.INGRESS)[0].name, "roles")
     if not cluster.with_role(Role.MARATHON):
-        reader.complain(roles, "an ingress without Marathon: no host has the role marathon")
+        reader.complain(roles_key, "an ingress without Marathon: no host has the role marathon")
     if settings.domains and not cluster.secure:
         message = "only a secured cluster has an authority that can issue a certificate for `domains`"
         reader.complain(("ingress", "domains"), message, expected="secure: true, or ingress.certificates")
     if not cluster.secure and "http_credentials" in cluster.marathon.flags:
         message = "the ingress will get Marathon's only password, because the cluster is not secured"
-        reader.complain(roles, message, severity=Severity.WARNING, expected="secure: true")
+        reader.complain(roles_key, message, severity=Severity.WARNING, expected="secure: true")
 
 
 def _acme(settings: Ingress, host_count: int, reader: SettingsReader) -> None:

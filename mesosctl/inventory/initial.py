@@ -65,18 +65,20 @@ def with_roles(
     and each value may have several hosts, separated by commas. Raise UsageError if a host is invalid or there is none.
     """
     arguments = expanded(arguments)
-    words = [(role, word) for role in listed for word in expanded(" ".join(listed[role]).replace(",", " ").split())]
+    words: list[tuple[Role, str]] = []
+    for role, option_values in listed.items():
+        words += [(role, word) for word in expanded(" ".join(option_values).replace(",", " ").split())]
     entries = host_entry.with_addresses([_entry(word) for word in (*arguments, *(word for _, word in words))])
 
     # The same host may be mentioned in several options. Merge the entries that have the same address.
     unique, mentions = entries[: len(arguments)], entries[len(arguments) :]
-    places = {entry.address.lower(): place for place, entry in enumerate(unique)}
+    positions = {entry.address.lower(): position for position, entry in enumerate(unique)}
     for entry in mentions:
-        place = places.setdefault(entry.address.lower(), len(unique))
-        if place == len(unique):
+        position = positions.setdefault(entry.address.lower(), len(unique))
+        if position == len(unique):
             unique.append(entry)
         try:
-            unique[place] = host_entry.merged(unique[place], entry)
+            unique[position] = host_entry.merged(unique[position], entry)
         except Wrong as wrong:
             raise UsageError(wrong.message, fix=f"give {wrong.expected}") from None
     if not unique:
@@ -85,7 +87,7 @@ def with_roles(
     hosts = _named(unique, are_named_after_address=False)
     roles: dict[Role, list[GivenHost]] = {}
     for (role, _), entry in zip(words, mentions, strict=True):
-        roles.setdefault(role, []).append(hosts[places[entry.address.lower()]])
+        roles.setdefault(role, []).append(hosts[positions[entry.address.lower()]])
     return hosts, roles
 
 
@@ -233,9 +235,10 @@ def _roles(
     masters = listed.get(Role.MASTER) or hosts[: _ENSEMBLE if len(hosts) >= _ENSEMBLE else 1]
     gets_ingress = needs_ingress or Role.MASTER not in listed
 
-    with_role = {*masters, *(host for of_role in listed.values() for host in of_role)}
-    agents = [*listed.get(Role.AGENT, ()), *(host for host in hosts if host not in with_role)]
-    if Role.AGENT not in listed and (not agents or (Role.MASTER not in listed and len(hosts) <= _ENSEMBLE)):
+    assigned = {*masters, *(host for role_hosts in listed.values() for host in role_hosts)}
+    agents = [*listed.get(Role.AGENT, ()), *(host for host in hosts if host not in assigned)]
+    is_small_default_cluster = Role.MASTER not in listed and len(hosts) <= _ENSEMBLE
+    if Role.AGENT not in listed and (not agents or is_small_default_cluster):
         agents = list(hosts)
 
     return {
@@ -254,7 +257,7 @@ def _hosts(
     hosts: Sequence[GivenHost], roles: Mapping[Role, Sequence[GivenHost]], user: str, port: int
 ) -> Iterator[str]:
     """Yield the lines of the `hosts` section. `user` and `port` are the SSH settings that all hosts share."""
-    members = {role: set(of_role) for role, of_role in roles.items()}
+    members = {role: set(role_hosts) for role, role_hosts in roles.items()}
     zookeeper_ids = count(1)
     for host in hosts:
         yield f"  {flow(host.name)}:"
@@ -269,9 +272,8 @@ def _hosts(
 
 def usual_login(hosts: Sequence[GivenHost]) -> tuple[str, int]:
     """Return the most common SSH user and the most common SSH port among the hosts."""
-    user, port = (
-        Counter(values).most_common(1)[0][0] for values in zip(*((h.user, h.port) for h in hosts), strict=True)
-    )
+    user = Counter(host.user for host in hosts).most_common(1)[0][0]
+    port = Counter(host.port for host in hosts).most_common(1)[0][0]
     return user, port
 
 

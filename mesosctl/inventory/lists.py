@@ -103,7 +103,7 @@ def _gateways(mentions: Sequence[_Mention]) -> set[str]:
     addresses = {mention.entry.address.lower() for mention in mentions} - names
     without_port = {mention.entry.address.lower() for mention in mentions if not mention.entry.port}
     forwarding = {address for address in ports if is_loopback(address) and len(addresses) > 1} - without_port
-    return forwarding | {address for address, of_address in ports.items() if len(of_address) > 1}
+    return forwarding | {address for address, address_ports in ports.items() if len(address_ports) > 1}
 
 
 def _take_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> None:
@@ -141,9 +141,11 @@ def _without_service_port(mention: _Mention, values: dict[str, Any], reader: Set
     if port == declared.get(mention.role):
         return mention._replace(entry=mention.entry._replace(port=None))
 
-    services = {number: role for ports in (_service_ports({}), declared) for role, number in ports.items()}
-    if port in services:
-        message = f"mesosctl will connect to port {port} with SSH, but that is a usual port of {LISTS[services[port]]}"
+    roles_by_port = {number: role for ports in (_service_ports({}), declared) for role, number in ports.items()}
+    if port in roles_by_port:
+        message = (
+            f"mesosctl will connect to port {port} with SSH, but that is a usual port of {LISTS[roles_by_port[port]]}"
+        )
         reader.warning(mention.mark, message, expected="no port, or that of sshd")
     return mention
 

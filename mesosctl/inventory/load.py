@@ -126,8 +126,10 @@ def read_bytes(
     # Invisible characters cause puzzling errors. To see whether they are the cause, read the text again as it looks.
     findings = list(reader.findings)
     if source.text and (invisible := list(invisible_characters(source.lines))[:MAX_INVISIBLE]):
-        places = [(nodes.Mark(place.line, place.column), f"{place.description}; {place.fix}") for place in invisible]
-        retyped = read_bytes(
+        invisible_places = [
+            (nodes.Mark(place.line, place.column), f"{place.description}; {place.fix}") for place in invisible
+        ]
+        without_invisible = read_bytes(
             as_it_looks(source.text).encode(),
             path,
             require_secrets=require_secrets,
@@ -139,10 +141,11 @@ def read_bytes(
 
         errors = {finding.message for finding in findings if finding.severity is Severity.ERROR}
         # Some errors have disappeared, so they were only symptoms. Showing them would mislead.
-        if errors - {problem.message for problem in retyped.errors}:
-            findings = [UnplacedProblem(Severity.ERROR, mark, message) for mark, message in places]
-        else:  # the character may be meant, as in a password
-            findings += [UnplacedProblem(Severity.WARNING, mark, message) for mark, message in places]
+        if errors - {problem.message for problem in without_invisible.errors}:
+            findings = [UnplacedProblem(Severity.ERROR, mark, message) for mark, message in invisible_places]
+        else:
+            # The character may be intended, as in a password.
+            findings += [UnplacedProblem(Severity.WARNING, mark, message) for mark, message in invisible_places]
 
     problems = source.problems(findings)
     failed = any(problem.severity is Severity.ERROR for problem in problems)

@@ -20,17 +20,17 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     They need mesosctl's bundled runtime and a Marathon. If Marathon has a password, the cluster must be secured. No
     host may have an address in `names.network`.
     """
-    key, off = ("names", "enabled"), "enabled: false"
+    key, disabled = ("names", "enabled"), "enabled: false"
     if not cluster.can(Capability.NAMES):
         message = "names need the bundled runtime, so tasks will not get them"
-        reader.complain(key, message, involved=(("distribution",),), severity=Severity.WARNING, expected=off)
+        reader.complain(key, message, involved=(("distribution",),), severity=Severity.WARNING, expected=disabled)
         return
 
     if not cluster.with_role(Role.MARATHON):
-        reader.complain(key, "names need Marathon, and no host has the role marathon", expected=off)
+        reader.complain(key, "names need Marathon, and no host has the role marathon", expected=disabled)
     if not cluster.secure and "http_credentials" in cluster.marathon.flags:
         message = "every agent would need Marathon's only password, because the cluster is not secured"
-        reader.complain(key, message, involved=(("secure",),), expected=f"secure: true, or {off}")
+        reader.complain(key, message, involved=(("secure",),), expected=f"secure: true, or {disabled}")
 
     network = IPv4Network(cluster.names.network)
     for host in cluster.hosts:

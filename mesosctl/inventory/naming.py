@@ -29,19 +29,19 @@ def claim(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
     with state_folder(state):
         try:
             data = edit.read(cluster.path)
-            name = edit.name_in(data)
-            if name is None:
+            name_in_file = edit.name_in(data)
+            if name_in_file is None:
                 edit.write(cluster.path, edit.with_name(cluster.path, data, cluster.name))
         except (OSError, MesosctlError):
             return (
                 f"the cluster's name could not be written into {cluster.path}. Add `name: {cluster.name}` before you "
                 "move the file or change its masters"
             )
-        if name in (None, cluster.name):
+        if name_in_file in (None, cluster.name):
             write_private(state.members, "".join(f"{server}\n" for server in sorted(servers)))
 
     return (
         f"the cluster is named {cluster.name}; {cluster.path.name} now says so. Commit that line"
-        if name is None
+        if name_in_file is None
         else ""
     )

@@ -39,10 +39,10 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     for (first, second), names in clashes.items():
         # Point to a key that the inventory really sets, if there is one.
         culprit = second if reader.given(second.path) or not reader.given(first.path) else first
-        on = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
+        shown_hosts = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
         reader.complain(
             culprit.path,
-            f"{first.what} and {second.what} would both use port {first.number} on {on}",
+            f"{first.what} and {second.what} would both use port {first.number} on {shown_hosts}",
             involved=(first.path, second.path, *(("hosts", name, "roles") for name in names)),
             expected=f"different ports in {'.'.join(first.path)} and {'.'.join(second.path)}",
         )
@@ -60,8 +60,8 @@ def ssh_path(host: Host, key: str, reader: SettingsReader) -> KeyPath:
     """Return the path of the key that decides an SSH setting of a host: its own key if it has one, or else the shared
     one.
     """
-    own = ("hosts", host.name, "ssh", key)
-    return own if reader.given(own) else ("ssh", key)
+    host_path = ("hosts", host.name, "ssh", key)
+    return host_path if reader.given(host_path) else ("ssh", key)
 
 
 def _offered(cluster: DeclaredCluster, host: Host, taken: dict[int, Port], reader: SettingsReader) -> None:
