@@ -1,7 +1,10 @@
-"""Runs the suite on the hosts of an inventory, with pytest.
+"""Runs the acceptance checks of `mesosctl verify` on the hosts of an inventory, with pytest.
 
-The suite is collected once for all hosts. The tests of a host run in their own process, because pytest keeps state in
-the process. Each such process is a copy of the one that collected.
+The tests are the *shipped* checks in the folder `suite/`, and any tests of the user's own that `--suite` adds. Each
+test runs for one *place*: a host, identified by its name, or the whole cluster (`WHOLE`).
+
+The tests are collected once for all hosts. The tests of each place then run in a forked copy of the collecting process,
+because pytest keeps its state in the process.
 """
 
 from __future__ import annotations
@@ -34,12 +37,15 @@ from mesosctl.verify.results import WHOLE, CheckOutcome, Omission, VerifyResult
 from mesosctl.verify.unmatched import explain_unmatched
 
 PLAINLY = ("-p", "no:cacheprovider", "-p", "no:doctest", "--capture=no", "--color=no")
-"""pytest writes no cache, collects only functions, and does not capture others' output."""
+"""Options that keep pytest from writing a cache, collecting doctests, capturing output and using colours."""
 EXPLANATIONS = ("--tb=short", "-o", "verbosity_assertions=2")
-"""The long style would print every argument of a test, and so the whole cluster. pytest must not shorten values,
-because a secret has to be whole when it is masked."""
+"""Options for how pytest explains a failure.
+
+The long traceback style would print every argument of a test, and so the whole cluster. pytest must not shorten values,
+because a secret can only be masked if it is complete.
+"""
 PER_CPU = 4
-"""Hosts that are checked at the same time for each processor: most of the time is spent on the network."""
+"""How many hosts are checked at the same time for each CPU. Most of a check's time is spent waiting for the network."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +54,7 @@ class Selection:
 
     hosts: tuple[Node, ...]
     role: Role | None = None
-    """Only the checks of hosts with this role."""
+    """If set, only the checks for this role run."""
     words: str = ""
     """pytest's `-k`: an expression for the names of tests, modules and hosts."""
     folders: tuple[Path, ...] = ()
@@ -60,16 +66,20 @@ def run(
 ) -> list[Omission]:
     """Run the checks, on up to `parallel` hosts at a time, and return what was not checked.
 
-    `tell` gets each host's result when it is done, and the cluster's last. A host without checks is skipped. The checks
-    of the whole cluster run if all its hosts are selected, and one of them responds.
+    `tell` is called with each host's result as soon as that host is done, and finally with the result for the whole
+    cluster. A host without checks is skipped. The checks of the whole cluster run only if all hosts are selected and at
+    least one of them responds.
 
-    Raises UsageError for an invalid expression or folder, and MesosctlError for a suite that does not run.
+    Raises UsageError for an invalid expression or folder, and MesosctlError if the suite cannot run.
     """
     for folder in selection.folders:
         _refuse_tests_of_mesosctl(folder)
 
-    os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # testinfra's own plugin would test this machine
-    for name in ("PYTEST_ADDOPTS", "PYTEST_PLUGINS"):  # meant for the user's own tests; they could deselect checks
+    # If installed plugins were loaded, testinfra's own plugin would test this machine.
+    # If installed plugins were loaded, testinfra's own plugin would test this machine.
+    os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
+    # These variables are meant for the user's own test runs, and could deselect checks.
+    for name in ("PYTEST_ADDOPTS", "PYTEST_PLUGINS"):
         os.environ.pop(name, None)
 
     words = ["-k", selection.words] if selection.words else []
@@ -82,7 +92,8 @@ def run(
         with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()) as said:
             try:
                 status = pytest.main([str(suite), *folders, *options], [plugin, plugin.report_mask])
-            except pytest.skip.Exception as skipped:  # pytest does not expect it from a folder's topmost conftest
+            # pytest does not catch a skip in a folder's topmost conftest.
+            except pytest.skip.Exception as skipped:
                 reason = f"--suite cannot be loaded: its conftest skips itself: {plugin.report_mask(str(skipped))}"
                 raise UsageError(reason, fix="move the skip into the test modules") from None
 
@@ -90,10 +101,12 @@ def run(
         raise KeyboardInterrupt
     if status is pytest.ExitCode.USAGE_ERROR:
         message = said.getvalue().strip().removeprefix("ERROR: ")
-        if plugin.has_collected:  # only then does pytest read the expression
+        # pytest reads the `-k` expression only after collecting, so the error is about the expression.
+        if plugin.has_collected:
             raise UsageError(message, fix="use words joined by and, or, not")
         fix = "correct that file, or choose another folder"
         raise UsageError(f"--suite cannot be loaded:\n{plugin.report_mask(message)}", fix=fix)
+
     if plugin.defects:
         raise MesosctlError("the suite cannot run:\n" + plugin.report_mask("\n".join(plugin.defects)))
     if plugin.error:
@@ -102,7 +115,10 @@ def run(
 
 
 def _refuse_tests_of_mesosctl(folder: Path) -> None:
-    """Raise UsageError for the tests in a clone of mesosctl. They check no cluster, and some of them start labs."""
+    """Raise UsageError if `folder` is a clone of mesosctl, or the `tests` folder of one.
+
+    Those tests check no cluster, and some of them start local test clusters (labs).
+    """
     resolved = folder.resolve()
     clone = resolved.parent if resolved.name == "tests" else resolved
     if (clone / "mesosctl" / "verify" / "suite").is_dir() and (clone / "tests" / "unit").is_dir():
@@ -113,10 +129,11 @@ def _refuse_tests_of_mesosctl(folder: Path) -> None:
 
 
 class Plugin(Fixtures):
-    """Runs the selected tests of each host, and those of the whole cluster if all hosts are selected.
+    """A pytest plugin that replaces pytest's test loop, and runs the tests of each host in a separate process.
 
-    `suite` is the folder of the shipped checks. Up to `parallel` hosts are checked at a time. `tell` gets each result,
-    and the cluster's last.
+    The tests of the whole cluster run last, and only if all hosts are selected. `suite` is the folder of the shipped
+    checks. Up to `parallel` hosts are checked at a time. `tell` is called with each host's result, and finally with the
+    cluster's.
     """
 
     def __init__(
@@ -133,7 +150,7 @@ class Plugin(Fixtures):
         self._mask = Mask(cluster)
         self.report_mask = ReportMask(cluster)
         self._stdout = sys.stdout
-        """Where the output of a user's tests goes, unlike that of pytest."""
+        """The real standard output. The user's tests print to it, while pytest's own report is discarded."""
 
         self._collected: list[pytest.Item] = []
         """All tests, whether or not they are selected."""
@@ -145,9 +162,9 @@ class Plugin(Fixtures):
         """The user's modules that skip themselves, and the user's tests that apply to no host."""
 
         self._reports: list[pytest.TestReport] = []
-        """In a host's process, the reports of the present test."""
+        """The reports of the running test. Used only in a host's process."""
         self._failure: TransportError | None = None
-        """In a host's process, why the host could not be checked, or not completely."""
+        """The connection error that ended the host's checks early. Used only in a host's process."""
 
         self.has_collected = False
         self.defects: list[str] = []
@@ -156,6 +173,7 @@ class Plugin(Fixtures):
         """The error that stopped this plugin."""
 
     def list_omissions(self) -> list[Omission]:
+        """Return what was not checked, first of the shipped checks and then of the user's tests."""
         compared = self._file_comparisons or ()
         omissions = list_omissions(self._cluster, self._selected_checks, self._check_outcomes, compared=compared)
         return [*omissions, *dict.fromkeys(self._own_omissions)]  # the cases of a parametrized test are listed once
@@ -174,6 +192,7 @@ class Plugin(Fixtures):
         self._collected.append(item)
 
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
+        """Sort the tests by chapter, in the order of `CHAPTERS`. Tests of other chapters come last."""
         self.has_collected = True
         order = {chapter: number for number, chapter in enumerate(CHAPTERS)}
         items.sort(key=lambda item: order.get(chapter_of(item), len(order)))
@@ -186,6 +205,10 @@ class Plugin(Fixtures):
         self.defects.append(str(excrepr))
 
     def pytest_runtestloop(self, session: pytest.Session) -> bool:
+        """Run the tests that apply to the selected hosts, unless collecting them has failed.
+
+        Always returns True, which tells pytest not to run its own test loop.
+        """
         if self.defects:
             return True
 
@@ -207,7 +230,7 @@ class Plugin(Fixtures):
         return True
 
     def pytest_runtest_makereport(self, call: pytest.CallInfo[None]) -> None:
-        """Stop testing a host that was lost. Checks of the whole cluster continue without it."""
+        """Record a lost connection, which ends the host's tests. Checks of the whole cluster continue after one."""
         if self._place != WHOLE and call.excinfo and isinstance(call.excinfo.value, TransportError):
             self._failure = call.excinfo.value
 
@@ -241,12 +264,13 @@ class Plugin(Fixtures):
             raise MesosctlError(f"--suite {folder}: none of the folder's tests applies to this cluster", fix=fix)
 
     def _run_tests(self, items: Sequence[pytest.Item]) -> None:
+        """Run the tests of all hosts in parallel, and then those of the whole cluster."""
         items_by_place: dict[str, list[pytest.Item]] = {}
         for item in items:
             items_by_place.setdefault(place_of(item), []).append(item)
         hosts = [place for place in items_by_place if place != WHOLE]
 
-        # One dry run serves all hosts, so it is made before their processes are forked.
+        # One dry run compares the managed files of all hosts, so it runs before their processes are forked.
         checks = [item for item in items if isinstance(item, pytest.Function) and self._is_shipped(item)]
         self._selected_checks = {item.originalname for item in checks}
         if compared := [self._cluster.host(place_of(it)) for it in checks if it.originalname == MANAGED_FILES_TEST]:
@@ -268,9 +292,9 @@ class Plugin(Fixtures):
             check_places([WHOLE])
 
     def _check_place(self, place: str, items: Sequence[pytest.Item]) -> tuple[VerifyResult, list[CheckOutcome]]:
-        """Run the tests of a host, or of the cluster, in its own process.
+        """Run the tests of one host, or of the whole cluster. This is called in a forked process.
 
-        Returns its result, and separately those of its outcomes that belong to shipped checks.
+        Returns the result, and a list of only those outcomes that belong to shipped checks.
         """
         self._place = place
         outcomes, check_outcomes = [], []

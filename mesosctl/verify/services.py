@@ -1,4 +1,9 @@
-"""Checks of any service: that it runs, starts with its host, is restarted, and has its limits."""
+"""Assertions about a service on a host, shared by the acceptance checks of `mesosctl verify`.
+
+They check that the service runs, starts at boot, is restarted after it exits, and may open enough files. They work with
+systemd and with init scripts. An assertion's message appears in the report next to the check's title, so "it" in a
+message is the service.
+"""
 
 from __future__ import annotations
 
@@ -19,11 +24,12 @@ def systemd(host: Host) -> bool:
 
 
 def starts_with_host(host: Host, name: str) -> None:
-    """Fails if the service does not start at boot."""
+    """Fail if the service does not start at boot."""
     if systemd(host):
         state = host.run("systemctl is-enabled %s", name).stdout.strip()
         assert state == "enabled", f"its unit is {state or 'unknown'}"
         return
+
     missing = [
         level
         for level in RUNLEVELS
@@ -34,7 +40,7 @@ def starts_with_host(host: Host, name: str) -> None:
 
 
 def starts_again(host: Host, name: str) -> None:
-    """Fails if the service is not restarted after its program exits. Init scripts never restart one."""
+    """Fail if the service is not restarted after it exits. Skips the check on a host without systemd."""
     if not systemd(host):
         pytest.skip("without systemd, nothing restarts it")
     restart = host.check_output("systemctl show -p Restart --value %s", name)
@@ -42,7 +48,7 @@ def starts_again(host: Host, name: str) -> None:
 
 
 def running(host: Host, name: str) -> None:
-    """Fails if the service is not running."""
+    """Fail if the service is not running."""
     if systemd(host):
         state = host.run("systemctl is-active %s", name).stdout.strip()
         assert state == "active", f"its unit is {state or 'unknown'}"
@@ -52,7 +58,7 @@ def running(host: Host, name: str) -> None:
 
 
 def open_files(host: Host, name: str, wanted: int) -> None:
-    """Fails if the service's program can open fewer files."""
+    """Fail if the service may open fewer than `minimum` files."""
     if systemd(host):
         limit = host.check_output("systemctl show -p LimitNOFILE --value %s", name)
     else:
@@ -64,7 +70,10 @@ def open_files(host: Host, name: str, wanted: int) -> None:
 
 
 def environment(host: Host, path: str, prefix: str) -> dict[str, str]:
-    """The variables with a prefix that a file of exports makes, by their names without it."""
+    """Source a shell file on the host, and return the exported variables whose names begin with `prefix`.
+
+    The prefix is removed from the names in the result.
+    """
     script = '[ -e "$0" ] || { echo "$0 is missing" >&2; exit 1; }; . "$0"; env'
     text = host.check_output("env -i PATH=/usr/bin:/bin sh -c %s %s", script, path)
     pairs = (line.partition("=") for line in text.splitlines())

@@ -1,6 +1,7 @@
-"""The fixtures that last a whole run: `cluster`, `on` and `ask`. `fixtures.Fixtures` provides their values.
+"""The pytest fixtures `cluster`, `on` and `ask`, which acceptance tests share for a whole run.
 
-They are functions of a module, because pytest has deprecated such fixtures as methods of a plugin.
+The plugin `fixtures.Fixtures` puts their values into pytest's stash, and the functions here read them from there. They
+are module-level functions because pytest has deprecated session fixtures that are methods of a plugin.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Explains why a user's own test can run on no host of a cluster."""
+"""Explains why a test that the user added with `mesosctl verify --suite` applies to no host of the cluster.
+
+`verify` lists such a test as not checked, with this reason. A test selects its hosts with the decorator `@check` (see
+`checks.py`), and with the variable `testinfra_hosts` of its module.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +19,7 @@ def explain_unmatched(item: pytest.Function, cluster: Cluster) -> str:
         return f"no host has the role {check.role}"
     if check.when and not check.when(cluster):
         return "the condition `when` of its @check is false for this cluster"
+
     if check.once:
         return ""
     if "node" not in item.fixturenames:

@@ -1,4 +1,11 @@
-"""The guide's chapter "SSH", and the names by which hosts know each other."""
+"""Checks of `mesosctl verify` for SSH access, the open-files limit of logins, and name resolution between hosts.
+
+They cover the chapter "SSH" of docs/install-guide.md. The *operator's key* belongs to the person who runs mesosctl. The
+*nodes' key* is the one with which Mesos' start scripts log in from a master to the other hosts as root.
+
+`@check` selects the hosts of a test, and the test's docstring is its title in the report. `host` runs commands on the
+tested host (testinfra), `node` is the same host in the inventory, and `on(node)` connects to another host.
+"""
 
 from __future__ import annotations
 
@@ -34,26 +41,31 @@ log_in() {{
 	printf '%s %s %s\n' "$1" $key "$last"
 }}
 """
-"""`log_in NAME ADDRESS` logs in as the start scripts do. After a failure it prints the name, whether sshd has accepted
-the key, and the last message.
+"""A shell function `log_in NAME ADDRESS` that logs in to a host in the same way as the start scripts.
 
-It offers the key exchanges that the host is configured with, but a cheap one first: OpenSSH's favourite, sntrup761,
-costs several times as much as the rest of a login, and this session carries nothing secret."""
+It prints only after a failure: the name, what happened to the key (accepted, refused or broken), and ssh's last
+message.
+
+It offers the key exchange algorithms that the host is configured with, but puts a cheap one first. OpenSSH prefers
+sntrup761, which costs several times as much as the rest of a login, and this session carries nothing secret.
+"""
 
 
 def key_of(line: str) -> str:
-    """The key in a line of a public key file, without its comment."""
+    """Return the key type and the key from a line of a public key file."""
     return " ".join(line.split()[:2])
 
 
 def key_files(host: Host, user: str) -> list[str]:
-    """The files from which sshd reads a user's keys: AuthorizedKeysFile of sshd_config(5)."""
-    # sshd decides by user and connection; it does not answer while the folder of its service is missing
+    """Return the paths from which sshd reads a user's public keys (AuthorizedKeysFile in sshd_config(5))."""
+    # The setting can depend on the user and the connection, so `sshd -T` is given both. It prints nothing while the
+    # directory of the sshd service is missing, and then the default path is assumed.
     asked = host.run(
         "set -- ${SSH_CONNECTION:-127.0.0.1 0 127.0.0.1 22}; PATH=$PATH:/usr/sbin sshd -T "
         "-C user=%s,host=$1,addr=$1,laddr=$3,lport=$4 | sed -n 's/^authorizedkeysfile //p'",
         user,
     )
+
     number, home = host.check_output("getent passwd %s | cut -d: -f3,6", user).split(":")
     tokens = {"%%": "%", "%h": home, "%u": user, "%U": number}
     paths = [
@@ -64,15 +76,17 @@ def key_files(host: Host, user: str) -> list[str]:
 
 
 def authorized(host: Host, user: str) -> str:
-    """The keys that a user can log in with. Fails if anyone but the user and root can change them."""
+    """Return the content of a user's authorized keys files. Fails if anyone but the user and root can change them."""
     paths = " ".join(map(shlex.quote, key_files(host, user)))
     if not paths:
         pytest.skip(f"sshd reads no keys of {user} (AuthorizedKeysFile none)")
+
     listing = host.run(f'for path in {paths}; do [ ! -f "$path" ] || stat -c \'%U %a %n\' "${{path%/*}}" "$path"; done')
     for line in listing.stdout.splitlines():
         owner, mode, path = line.split(" ", 2)
         assert owner in (user, "root"), f"{path} belongs to {owner}"
         assert int(mode, 8) & 0o022 == 0, f"{path} has the mode {mode}"
+
     return str(host.run(f"cat {paths}").stdout)
 
 
@@ -96,6 +110,7 @@ def test_masters_reach_all(host: Host, node: Node, cluster: Cluster, on: Callabl
     lines = host.run(f"{LOG_IN}{logins}wait").stdout.splitlines()
     failures = {name: (key, message) for name, key, message in (line.split(" ", 2) for line in lines)}
 
+    # A host that denies root a session by its own configuration only skips the check. Any other failure fails it.
     faults: list[str] = []
     closed: dict[str, list[str]] = {}
     for other in (other for other in cluster.hosts if other.name in failures):
@@ -114,7 +129,10 @@ def test_masters_reach_all(host: Host, node: Node, cluster: Cluster, on: Callabl
 
 
 def _obstacle(cluster: Cluster, master: Node, node: Node, on: Callable[[Node], Host]) -> str:
-    """The setting with which a node's administrator keeps the master's root out, "" if there is none."""
+    """Return the sshd setting on `node` that denies root a login from `master`.
+
+    Returns "" if there is no such setting, or if the node cannot be reached.
+    """
     try:
         answer = on(node).run(f"master={shlex.quote(master.ip)}\n{root_login.QUESTION}")
     except TransportError:
@@ -141,8 +159,10 @@ def test_open_files_of_a_login(host: Host, cluster: Cluster) -> None:
     """Login sessions can open the declared number of files"""
     lines = host.check_output("cat /etc/security/limits.conf /etc/security/limits.d/*.conf 2>/dev/null || true")
     wanted = {(who, kind, "nofile"): str(cluster.limits.nofile) for who in ("*", "root") for kind in ("soft", "hard")}
-    # The last line for somebody counts: limits.conf(5).
+
+    # If several lines set the same limit for a user, the last one counts (limits.conf(5)).
     limits = {tuple(words[:3]): words[3] for line in lines.splitlines() if len(words := line.split()) == 4}
+
     wrong = [
         f"{' '.join(what)} {limits.get(what, 'is not set')}" for what in wanted if limits.get(what) != wanted[what]
     ]
@@ -152,7 +172,7 @@ def test_open_files_of_a_login(host: Host, cluster: Cluster) -> None:
 @check(when=lambda cluster: cluster.hosts_file)
 def test_names(host: Host, node: Node, cluster: Cluster) -> None:
     """The names of all hosts of the cluster resolve"""
-    # Nobody uses a name that only the control machine reaches.
+    # Leave out hosts that are named after an address that only the control machine reaches: no host uses that name.
     named = [other for other in cluster.hosts if not is_named_after_foreign_address(other)]
     for other, resolved in look_up(host, named):
         # Debian gives a host's own name a loopback address.

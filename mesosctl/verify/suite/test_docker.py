@@ -1,4 +1,8 @@
-"""The guide's chapter on Docker's repository: an engine on every agent."""
+"""Checks of `mesosctl verify` for the Docker engine on every agent, and for the repository that it came from.
+
+They cover the chapter on Docker's repository in docs/install-guide.md. `@check` selects the hosts of a test, and the
+test's docstring is its title in the report. `host` runs commands on the tested host (testinfra).
+"""
 
 from __future__ import annotations
 
@@ -50,6 +54,7 @@ def test_docker_repository(host: Host, cluster: Cluster) -> None:
         pytest.skip("mesosctl did not install the engine from there")
     if host.file(f"{STATE_DIR}/offline").exists:
         pytest.skip("the host is installed from a bundle")
+
     if not host.file("/etc/debian_version").exists:
         enabled_and_checked(host, address)
     elif cluster.docker.source == "auto":
@@ -61,13 +66,15 @@ def test_docker_repository(host: Host, cluster: Cluster) -> None:
 
 
 def enabled_and_checked(host: Host, address: str) -> None:
-    """Fails if dnf does not use an address, or does not verify signatures (dnf.conf(5))."""
+    """Fail unless dnf has an enabled repository below `address`, and checks its signatures (dnf.conf(5))."""
     settings = configparser.ConfigParser(strict=False, interpolation=None)
     settings.read_string(host.check_output("cat /etc/yum.repos.d/*.repo"))
     repositories = [section for section in settings.values() if section.get("baseurl", "").startswith(address)]
     assert repositories, f"no repository of dnf is {address}"
+
     true = ("1", "yes", "true", "on")
     enabled = [section for section in repositories if section.get("enabled", "1").lower() in true]
     assert enabled, f"{', '.join(section.name for section in repositories)} is not enabled"
+
     unchecked = [section.name for section in enabled if section.get("gpgcheck", "0").lower() not in true]
     assert not unchecked, f"the signatures of {', '.join(unchecked)} are not checked"

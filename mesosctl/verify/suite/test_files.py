@@ -1,4 +1,8 @@
-"""The files that mesosctl manages, compared as `plan` compares them."""
+"""The check of `mesosctl verify` that the files which mesosctl manages match the inventory.
+
+`verify/managed_files.py` compares the files of all hosts beforehand, with the same dry run as `mesosctl plan`. The test
+here reports the result for one host. Its docstring is its title in the report.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The firewall of each host, if mesosctl manages it."""
+"""Checks of `mesosctl verify` for the firewall of each host. They run only if mesosctl manages the firewall.
+
+`@check` selects the hosts of a test, and the test's docstring is its title in the report. `host` runs commands on the
+tested host (testinfra), `node` is the same host in the inventory, and `on(node)` connects to another host.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +43,8 @@ def test_firewalls_let_the_host_in(host: Host, node: Node, cluster: Cluster, on:
                 continue
 
             attempt = host.run("LC_ALL=C timeout 5 bash -c %s", f"exec 3<>/dev/tcp/{server.address}/{port}")
-            # A refusal has passed the firewall: only ZooKeeper's leader listens on the peer port.
+            # "Connection refused" shows that the firewall let the attempt through. It is not an error, because only
+            # ZooKeeper's leader listens on the peer port.
             if attempt.rc == 0 or "refused" in attempt.stderr:
                 continue
 
@@ -54,7 +59,7 @@ def test_firewalls_let_the_host_in(host: Host, node: Node, cluster: Cluster, on:
 
 
 def is_down(server: Node, on: Callable[[Node], Host]) -> bool:
-    """Whether the control machine gets no answer from a server. One that rejects the login is up."""
+    """Whether SSH from the control machine gets no answer from a server. A server that rejects the login is up."""
     try:
         on(server)
     except TransportError as error:
@@ -65,15 +70,18 @@ def is_down(server: Node, on: Callable[[Node], Host]) -> bool:
 @check(when=managed)
 def test_firewall_after_a_boot(host: Host) -> None:
     """firewalld has the cluster's rules, and will have them after a reboot"""
+    # mesosctl records each rule that it has added in this file, as: store, zone, ports, source.
     records = host.run("cat /var/lib/mesosctl/firewall").stdout
     rules = re.findall(r"^(runtime|permanent) (\S+) (\S+) (\S+)$", records, re.MULTILINE)
     if not rules or host.run("firewall-cmd --state").rc:
         pytest.skip("mesosctl has no rules in a running firewalld")
+
     options = {"runtime": "", "permanent": "--permanent"}
     listed = {
         (store, zone): host.check_output(f"firewall-cmd {options[store]} --zone=%s --list-rich-rules", zone)
         for store, zone in {rule[:2] for rule in rules}
     }
+
     missing = [
         f"{ports} for {source} ({store})"
         for store, zone, ports, source in rules

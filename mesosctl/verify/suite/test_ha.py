@@ -1,4 +1,9 @@
-"""The guide's chapter "HA": several masters, one of which leads and is found through ZooKeeper."""
+"""Checks of `mesosctl verify` for high availability: the masters elect one leader in ZooKeeper, and all agree on it.
+
+They cover the chapter "HA" of docs/install-guide.md. `@check` selects the hosts of a test (`once=True`: one run for the
+whole cluster), and the test's docstring is its title in the report. `host` runs commands on the tested host
+(testinfra), `node` is the same host in the inventory, and `ask` sends an HTTP GET to a service.
+"""
 
 from __future__ import annotations
 

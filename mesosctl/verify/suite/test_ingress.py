@@ -1,4 +1,9 @@
-"""The ingress: HAProxy answers, and its routes come from Marathon."""
+"""Checks of `mesosctl verify` for the ingress, the HAProxy that routes requests to apps by host name.
+
+They check that HAProxy answers, that its routes follow Marathon, and that each route leads to a task. `@check` selects
+the hosts of a test, and the test's docstring is its title in the report. `host` runs commands on the tested host
+(testinfra).
+"""
 
 from __future__ import annotations
 
@@ -16,7 +21,7 @@ from mesosctl.verify.services import running, starts_again, starts_with_host
 
 TITLE = "Ingress"
 UNCLAIMED = "-.invalid"
-"""No app can have this host name."""
+"""A host name that no app can have, so that the ingress itself answers a request for it."""
 
 
 @check(Role.INGRESS)

@@ -1,4 +1,9 @@
-"""The guide's chapter "Marathon": started with the cluster, one leads, and the master knows it as a framework."""
+"""Checks of `mesosctl verify` for Marathon: it starts at boot, has one leader, and is registered with the master.
+
+They cover the chapter "Marathon" of docs/install-guide.md. `@check` selects the hosts of a test (`once=True`: one run
+for the whole cluster), and the test's docstring is its title in the report. `host` runs commands on the tested host
+(testinfra), `node` is the same host in the inventory, and `ask` sends an HTTP GET to a service.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""The guide's chapter "Add & Configure Mesos": environment files, lists of nodes, programs, and what they do."""
+"""Checks of `mesosctl verify` for the Mesos masters and agents: their configuration, programs and services.
+
+They cover the chapter "Add & Configure Mesos" of the install guide (docs/install-guide.md, "the guide" below). `@check`
+selects the hosts of a test (`once=True`: one run for the whole cluster), and the test's docstring is its title in the
+report. `host` runs commands on the tested host (testinfra), `node` is the same host in the inventory, and `ask` sends
+an HTTP GET to a service.
+"""
 
 from __future__ import annotations
 
@@ -21,15 +27,16 @@ from mesosctl.verify.services import environment, open_files, running, starts_ag
 TITLE = "Mesos"
 
 PREFIX = "MESOS_"
+"""Mesos reads each flag from an environment variable with this prefix."""
 
 
 def configuration(cluster: Cluster) -> str:
-    """The folder of the environment files: below the prefix, except for OS packages in /usr."""
+    """Return the folder of Mesos' environment files. It is below the install prefix, except for OS packages in /usr."""
     return "/etc/mesos" if cluster.mesos.prefix == "/usr" else f"{cluster.mesos.prefix}/etc/mesos"
 
 
 def servers(cluster: Cluster) -> list[str]:
-    """The ensemble as zk:// URLs list it."""
+    """Return the sorted `host:port` of all ZooKeeper servers, as a zk:// URL lists them."""
     return sorted(at_port(node, cluster.zookeeper.client_port) for node in cluster.with_role(Role.ZOOKEEPER))
 
 
@@ -38,18 +45,22 @@ def at_port(node: Node, port: int) -> str:
 
 
 def zookeeper(url: str) -> tuple[list[str], str]:
-    """The servers and the path of a zk:// URL."""
+    """Return the sorted servers and the path of a zk:// URL."""
     rest = url.removeprefix("zk://").rpartition("@")[2]
     names, _, path = rest.partition("/")
     return sorted(names.split(",")), f"/{path}"
 
 
 def address(host: Host, value: str) -> str:
-    """The value of a flag that names ZooKeeper, or a file with its URL where that has a password."""
+    """Return the address in the value of the flag `zk` or `master`.
+
+    A ZooKeeper URL with a password is kept in a file. The value is then `file://PATH`, and that file is read.
+    """
     return str(host.check_output("cat %s", value.removeprefix("file://"))) if value.startswith("file://") else value
 
 
 def nodes(host: Host, cluster: Cluster, name: str) -> set[str]:
+    """Return the addresses in the configuration file `name`, such as `masters` or `agents`."""
     text = host.check_output("cat %s", f"{configuration(cluster)}/{name}")
     return {line.strip() for line in text.splitlines() if line.strip() and not line.startswith("#")}
 
@@ -85,6 +96,7 @@ def test_agent_environment(host: Host, node: Node, cluster: Cluster) -> None:
         **agent.flags,
     }
     wanted.pop("executor_environment_variables", None)  # Apache Mesos needs more of them for TLS
+
     wrong = {name: present.get(name, "") for name, value in wanted.items() if present.get(name, "") != value}
     assert not wrong, f"it has {wrong}"
 
@@ -202,7 +214,7 @@ def test_registered(node: Node, cluster: Cluster, ask: Ask) -> None:
 
 
 def as_registered(node: Node, cluster: Cluster, ask: Ask) -> Any:
-    """What the leading master says about a host's agent. Fails unless it is active."""
+    """Return the leading master's JSON entry for the agent on `node`. Fails unless it is registered and active."""
     agents = of_leading_master(ask, cluster, "/slaves").json["slaves"]
     known = [agent for agent in agents if is_agent_of(node, agent, cluster)]
     assert known, "the leading master does not know it"
@@ -212,13 +224,18 @@ def as_registered(node: Node, cluster: Cluster, ask: Ask) -> Any:
 
 
 def is_agent_of(node: Node, agent: Any, cluster: Cluster) -> bool:
-    """An agent that is configured by name chooses its address itself."""
+    """Whether an entry of the master's `/slaves` is the agent on `node`.
+
+    If the inventory gives a name instead of an IP address, the agent chooses its address itself. The host names are
+    compared in that case.
+    """
     if is_address(node.address):
         return bool(agent["pid"].rpartition("@")[2] == at_port(node, cluster.mesos.agent.port))
     return bool(agent["hostname"] == agent_hostname(cluster, node))
 
 
 def hosts_differ(cluster: Cluster) -> bool:
+    """Whether the inventory declares a zone, a region or extra disks for any agent."""
     return any(node.zone or node.region or cluster.agent(node).disks for node in cluster.with_role(Role.AGENT))
 
 
@@ -229,6 +246,7 @@ def test_zone_and_disks(host: Host, node: Node, cluster: Cluster, ask: Ask) -> N
     domain = state.get("domain", {}).get("fault_domain", {})
     for kind, name in (("zone", node.zone), ("region", node.region)):
         assert not name or domain.get(kind) == {"name": name}, f"it is not in the {kind} {name}"
+
     resources = chain(state["unreserved_resources_full"], *state["reserved_resources_full"].values())
     sources = [resource.get("disk", {}).get("source", {}) for resource in resources]
     for disk in cluster.agent(node).disks:
@@ -243,6 +261,7 @@ def test_agents_run_a_task(cluster: Cluster) -> None:
     probes = probe_agents(cluster, *map(cluster.with_role, (Role.AGENT, Role.MASTER, Role.MARATHON)))
     failed = [f"{probe.host}: {probe.message}" for probe in probes if probe.failed]
     assert not failed, "; ".join(failed)
+
     skipped = [f"{probe.host}: {probe.message}" for probe in probes if probe.verdict is ProbeVerdict.NOT_PROBED]
     if skipped:
         pytest.skip(f"{len(probes) - len(skipped)} passed; not probed: {'; '.join(skipped)}")

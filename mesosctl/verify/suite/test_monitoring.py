@@ -1,4 +1,9 @@
-"""Monitoring: Prometheus reads every host and every service, knows its alert rules, and reaches Alertmanager."""
+"""Checks of `mesosctl verify` for monitoring: Prometheus, the node exporter and Alertmanager.
+
+They check that Prometheus scrapes every host and service, has working alert rules and reaches Alertmanager, and that
+these programs require a password. `@check` selects the hosts of a test, and the test's docstring is its title in the
+report. `host` runs commands on the tested host (testinfra), and `node` is the same host in the inventory.
+"""
 
 from __future__ import annotations
 
@@ -25,21 +30,24 @@ def monitored(cluster: Cluster) -> bool:
 
 
 def ask(host: Host, cluster: Cluster, port: int, path: str, *, anonymous: bool = False) -> HttpAnswer:
-    """The answer of a program on the host itself."""
+    """Send an HTTP GET from the host to one of its own ports, and return the response.
+
+    The request has the credentials of the metrics user, if the cluster has any and `anonymous` is false.
+    """
     password = access.password(cluster)
     login = Login(METRICS, password) if password and not anonymous else None
     return fetch(host, f"{access.scheme(cluster)}://127.0.0.1:{port}", path, login)
 
 
 def answer(host: Host, cluster: Cluster, port: int, path: str) -> str:
-    """The body of a successful answer."""
+    """Return the body of the response from a port of the host. Fails unless the status is 200."""
     answered = ask(host, cluster, port, path)
     assert answered.status == 200, f"{path} answers with status {answered.status}"
     return answered.body.decode()
 
 
 def data(host: Host, cluster: Cluster, path: str) -> Any:
-    """The answer of Prometheus' API."""
+    """Return the field `data` of the response of the host's Prometheus to `/api/v1/PATH`."""
     return json.loads(answer(host, cluster, cluster.settings(Monitoring).port, f"/api/v1/{path}"))["data"]
 
 
@@ -68,6 +76,7 @@ def test_prometheus_reads_every_target(host: Host, node: Node, cluster: Cluster)
     hosts = {target["labels"]["host"] for target in targets}
     missing = [other.name for other in cluster.hosts if other.name not in hosts]
     assert not missing, f"it does not know {', '.join(missing)}"
+
     down = [
         f"{target['labels']['job']} on {target['labels']['host']}" for target in targets if target["health"] == "down"
     ]

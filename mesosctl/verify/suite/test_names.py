@@ -1,4 +1,9 @@
-"""Names: a task's resolv.conf leads to the resolver, whose records come from Marathon."""
+"""Checks of `mesosctl verify` for service discovery, which the service `mesos-names` provides.
+
+That service gives tasks DNS names and virtual IP addresses (VIPs) for Marathon's apps. The checks make sure that a
+task's resolv.conf leads to its resolver, and that its records follow Marathon. `@check` selects the hosts of a test,
+and the test's docstring is its title in the report. `host` runs commands on the tested host (testinfra).
+"""
 
 from __future__ import annotations
 
@@ -16,10 +21,15 @@ from mesosctl.verify.services import running, starts_again, starts_with_host
 TITLE = "Names"
 
 _AS_TASK = "mount --bind /run/mesos-names/tasks/host.conf /etc/resolv.conf && getent ahosts leader.mesos"
+"""A shell command that resolves leader.mesos with the resolv.conf of tasks. It must run in its own mount namespace."""
 
 
 def _trouble(host: Host) -> str:
-    """After a restart of Marathon, the service needs a moment to find it again."""
+    """Return the problems in the status file of `mesos-names` as one message, or "" if there are none.
+
+    A problem that may only mean that Marathon is unreachable gets five seconds to disappear, because the service needs
+    a moment to find Marathon again after Marathon has restarted.
+    """
     for _ in range(10):
         findings = findings_of(json.loads(host.file("/run/mesos-names/status.json").content_string))
         if not (findings and may_lack_marathon(findings[0].code)):

@@ -1,4 +1,9 @@
-"""Passwords: what `secure: true` promises."""
+"""The check of `mesosctl verify` that masters, agents and Marathon require a password if the inventory has `secure:
+true`.
+
+The test's docstring is its title in the report. `host` runs commands on the tested host (testinfra), and `node` is the
+same host in the inventory.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +19,7 @@ from mesosctl.verify.routes import open_routes
 TITLE = "Passwords"
 
 PATHS = {Role.MASTER: "/state", Role.AGENT: "/state", Role.MARATHON: "/v2/apps"}
+"""For each service, a read-only path that must require a password. It is tried before all other routes."""
 
 
 @check(when=lambda cluster: cluster.secure is True)
@@ -22,10 +28,13 @@ def test_no_answer_without_a_password(host: Host, node: Node, cluster: Cluster) 
     for role in PATHS.keys() & node.roles:
         status = get(host, cluster, node, role, PATHS[role], anonymous=True).status
         assert status == 401, f"{role} answers {PATHS[role]} with {status}"
-        # Only now is it safe to try routes that would change something.
+
+        # The service has refused a request without a password, so it is now safe to try routes that would change
+        # something.
         table = get(host, cluster, node, role, "/system/routes")
         if table.status == 404:  # Apache Mesos and earlier releases do not list their routes
             continue
         assert table.status == 200, f"{role} answers /system/routes with {table.status}"
+
         unprotected = open_routes(host, endpoints.url(cluster, node, role), role, table.json)
         assert not unprotected, f"{role} needs no password for {', '.join(unprotected)}"

@@ -1,4 +1,11 @@
-"""The guide's chapters on proxies: every tool takes the way out, and none takes it to the cluster's own hosts."""
+"""Checks of `mesosctl verify` for the outbound HTTP proxy that the inventory declares.
+
+Each tool (login shells, wget, Docker, Maven, git, the package manager …) must use the proxy to reach the outside, and
+must connect to the cluster's own hosts directly. The checks cover the chapters on proxies in docs/install-guide.md.
+
+`@check` selects the hosts of a test, and the test's docstring is its title in the report. `host` runs commands on the
+tested host (testinfra), and `node` is the same host in the inventory.
+"""
 
 from __future__ import annotations
 
@@ -27,14 +34,15 @@ OF_ROOT = (
     "/etc/sysconfig/docker",
     "/etc/default/docker",
 )
-"""Files that only root's programs read."""
+"""Files with proxy settings that only root's programs read, so that no other user needs access to them."""
 
 
 LOGIN = re.compile(r"//[^/@]*@")
+"""Matches the credentials in a URL."""
 
 
 def tool(name: str) -> When:
-    """Selects clusters that set the proxy of a tool."""
+    """Return a condition for `@check`: the cluster has a proxy, and mesosctl configures the tool `name` to use it."""
 
     def told(cluster: Cluster) -> bool:
         tools: ProxyTools = cluster.proxy.tools
@@ -51,7 +59,7 @@ def reveal_password(password: Secret) -> str:
 
 
 def address(cluster: Cluster, proxy: ProxyUrl) -> str:
-    """The proxy with its credentials, as the variables of the environment have it (RFC 3986, 3.2.1)."""
+    """Return the proxy's URL with its credentials, as in the environment variables (RFC 3986, 3.2.1)."""
     login = ""
     if cluster.proxy.username:
         password = f":{quote(reveal_password(cluster.proxy.password), safe='')}" if cluster.proxy.password else ""
@@ -60,19 +68,19 @@ def address(cluster: Cluster, proxy: ProxyUrl) -> str:
 
 
 def expected(cluster: Cluster) -> dict[str, str]:
-    """The addresses by scheme."""
+    """Return the URL of the declared proxy for each scheme that has one, with credentials."""
     declared = {"http": cluster.proxy.http, "https": cluster.proxy.https, "ftp": cluster.proxy.ftp}
     return {scheme: address(cluster, proxy) for scheme, proxy in declared.items() if proxy}
 
 
 def direct(cluster: Cluster) -> set[str]:
-    """The names and addresses that are reached without the proxy."""
+    """Return the names and addresses that must be reached without the proxy."""
     nodes = {name for node in cluster.hosts for name in node.names_in_cluster}
     return set(cluster.proxy.no_proxy.hosts) | (nodes if cluster.proxy.no_proxy.nodes else set())
 
 
 def compare(present: dict[str, str], cluster: Cluster, schemes: tuple[str, ...] = ("http", "https", "ftp")) -> None:
-    """Fails if a scheme's proxy differs from the declared one. Does not show passwords."""
+    """Fail if `actual_urls` has another proxy than the declared one for one of `schemes`. Never prints a password."""
     for scheme, wanted in expected(cluster).items():
         if scheme in schemes:
             has = present.get(scheme, "").rstrip("/")
@@ -82,18 +90,19 @@ def compare(present: dict[str, str], cluster: Cluster, schemes: tuple[str, ...] 
 
 
 def no_proxy(present: str, cluster: Cluster) -> None:
+    """Fail if the value of a `no_proxy` setting lacks a host that must be reached directly."""
     missing = direct(cluster) - set(re.split(r"[,\s]+", present))
     assert not missing, f"not reached directly: {', '.join(sorted(missing))}"
 
 
 def credentials(cluster: Cluster) -> tuple[str, str]:
-    """Name and password for the proxy; "" for what it does not ask for."""
+    """Return the user name and the password for the proxy. Each is "" if the inventory does not set it."""
     proxy = cluster.proxy
     return proxy.username or "", reveal_password(proxy.password) if proxy.password else ""
 
 
 def homes(host: Host, cluster: Cluster) -> list[str]:
-    """Home directories of the users with their own settings, as far as the host knows them."""
+    """Return the home directories of the users in `proxy.users`, leaving out users that the host does not have."""
     directories = (host.run("getent passwd %s | cut -d: -f6", user).stdout.strip() for user in cluster.proxy.users)
     return [home for home in directories if home]
 
@@ -103,6 +112,7 @@ def variables(text: str) -> dict[str, str]:
 
 
 def answer_to(host: Host, program: str) -> PrintedValues:
+    """Run a shell program that reports values with the shell function `tell`, and return those values."""
     answer = PrintedValues("-")
     for line in host.check_output(f"n=-\n{TELL}{program}").splitlines():
         answer.line(line)
@@ -110,7 +120,10 @@ def answer_to(host: Host, program: str) -> PrintedValues:
 
 
 def not_overridden(host: Host, node: Node, cluster: Cluster, name: str) -> None:
-    """Fails with the path of a file that takes precedence for a tool: `plan` would find nothing to change."""
+    """Fail if another file on the host overrides mesosctl's proxy settings for the tool `name`.
+
+    The message gives that file's path, because `mesosctl plan` would find nothing to change.
+    """
     answer = answer_to(host, proxy_overrides.program(cluster, node, with_environments=name == "profile"))
     overrides = [override for override in proxy_overrides.read(cluster.proxy, answer) if override.tool == name]
     if overrides:
@@ -147,7 +160,8 @@ def test_agent_proxy(host: Host, cluster: Cluster) -> None:
         raise AssertionError("; ".join(deviations))
 
 
-# wget and wget2 say whom they try to reach, each in its own words. Cut off from any network they reach nobody.
+# Prints each address in ADDRESSES with the host that wget first tries to reach for it. wget and wget2 log that in
+# different words. wget runs in an empty network namespace, so it never really connects.
 TARGETS = r"""
 data=$(mktemp -d)
 wget() {
@@ -161,10 +175,13 @@ rm -r "$data"
 
 
 def targets(host: Host, addresses: Iterable[str]) -> dict[str, str]:
-    """Whom wget connects to in a login shell for some addresses: a name or an address, perhaps with a port. Nothing
-    where the host has no wget, or cannot cut it off from the network."""
+    """Return, for each URL, the host that wget connects to in a login shell: a name or address, perhaps with a port.
+
+    The result is empty if the host has no wget, or cannot run it without a network.
+    """
     if host.run("command -v wget && unshare -n true").rc != 0:
         return {}
+
     told = host.run(TARGETS.replace("ADDRESSES", " ".join(map(shlex.quote, addresses)))).stdout
     return {address: to.rstrip(".") for address, _, to in (line.partition(" ") for line in told.splitlines())}
 
@@ -173,6 +190,7 @@ def targets(host: Host, addresses: Iterable[str]) -> dict[str, str]:
 def test_wget_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """wget uses the proxy for all users, and connects to the cluster's hosts directly"""
     not_overridden(host, node, cluster, "wget")
+
     for path in ("/etc/wgetrc", *(f"{home}/.wgetrc" for home in homes(host, cluster))):
         text = host.check_output("cat %s", path)
         present = {
@@ -183,6 +201,8 @@ def test_wget_proxy(host: Host, node: Node, cluster: Cluster) -> None:
         compare({scheme: present.get(f"{scheme}_proxy", "") for scheme in expected(cluster)}, cluster)
         assert present.get("use_proxy", "on") == "on", f"{path} switches the proxy off"
         no_proxy(present.get("no_proxy", ""), cluster)
+
+    # Besides reading the files, see where wget really connects to.
     declared = {"http": cluster.proxy.http, "https": cluster.proxy.https}
     proxies = {f"{scheme}://outside.invalid/": proxy for scheme, proxy in declared.items() if proxy}
     for url, to in targets(host, proxies).items():
@@ -196,14 +216,18 @@ def test_wget_proxy(host: Host, node: Node, cluster: Cluster) -> None:
 def test_docker_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """The Docker engine pulls images through the proxy"""
     not_overridden(host, node, cluster, "docker")
+
     told = host.check_output("docker info --format '{{.HTTPProxy}}|{{.HTTPSProxy}}|{{.NoProxy}}'")
     http, https, without = told.split("|")
-    # The engine hides what stands before the @ when it is asked.
+    # `docker info` masks the credentials in a proxy's URL.
     hidden = {scheme: LOGIN.sub("//xxxxx:xxxxx@", url) for scheme, url in expected(cluster).items()}
     for scheme, present in (("http", http), ("https", https)):
         assert present.rstrip("/") == hidden.get(scheme, ""), f"{scheme} goes to {present or 'no proxy'}"
+
     missing = set(cluster.proxy.no_proxy.hosts) - set(without.split(","))
     assert not missing, f"not reached directly: {', '.join(sorted(missing))}"
+
+    # The daemon's environment has the real credentials.
     started = variables(host.check_output("tr '\\0' '\\n' </proc/$(pgrep -o -x dockerd)/environ"))
     compare(
         {scheme: started.get(f"{scheme.upper()}_PROXY", "") for scheme in ("http", "https")}, cluster, ("http", "https")
@@ -217,6 +241,7 @@ def test_password_is_kept(host: Host, cluster: Cluster) -> None:
     proxies = "|".join(re.escape(proxy.host) for proxy in (cluster.proxy.http, cluster.proxy.https) if proxy)
     paths = " ".join(map(shlex.quote, [*own, *OF_ROOT]))
     telling = host.run(f"grep -lE '{proxies}' {paths} 2>/dev/null").stdout.splitlines()
+
     modes = {path: host.check_output("stat -c %%a %s", path) for path in telling}
     readable = [path for path, mode in modes.items() if int(mode, 8) & 0o077]
     assert not readable, f"others read {', '.join(readable)}"
@@ -226,6 +251,7 @@ def test_password_is_kept(host: Host, cluster: Cluster) -> None:
 def test_maven_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """Maven's settings contain the proxy, and it is active"""
     not_overridden(host, node, cluster, "maven")
+
     for home in homes(host, cluster):
         root = xml.etree.ElementTree.fromstring(host.check_output("cat %s", f"{home}/.m2/settings.xml"))
         present: dict[str, dict[str, str]] = {}
@@ -233,6 +259,7 @@ def test_maven_proxy(host: Host, node: Node, cluster: Cluster) -> None:
             values = {field.tag.rpartition("}")[2]: field.text or "" for field in proxy}
             if values.get("active", "true") == "true":
                 present.setdefault(values.get("protocol", "http"), values)  # Maven uses the first
+
         for scheme, declared in (("http", cluster.proxy.http), ("https", cluster.proxy.https)):
             if declared:
                 values = present.get(scheme, {})
@@ -248,6 +275,7 @@ def test_git_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     not_overridden(host, node, cluster, "git")
     if not host.exists("git"):
         pytest.skip("git is not installed")
+
     wanted = expected(cluster)
     present = {
         scheme: host.run(
@@ -266,6 +294,7 @@ def test_git_protocol(host: Host, cluster: Cluster) -> None:
     assert program.exists, "/usr/bin/gitproxy is missing"
     assert program.mode & 0o111 == 0o111, f"/usr/bin/gitproxy has the mode {program.mode:o}"
     assert host.exists("socat"), "socat is missing"
+
     configured = host.run("sed -n 's/^[[:space:]]*gitProxy *= *//p' /etc/gitconfig").stdout.replace('"', "").split("\n")
     assert "/usr/bin/gitproxy" in configured, "git is not configured to use it"
     if cluster.proxy.username:
@@ -277,6 +306,7 @@ def test_git_protocol(host: Host, cluster: Cluster) -> None:
 def test_package_manager_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """The package manager uses the proxy"""
     not_overridden(host, node, cluster, "apt")
+
     if host.exists("apt-config"):
         dump = host.check_output("apt-config dump")
         present = dict(re.findall(r'^Acquire::(https?|ftp)::Proxy "(.*)";$', dump, re.MULTILINE))
@@ -286,6 +316,8 @@ def test_package_manager_proxy(host: Host, node: Node, cluster: Cluster) -> None
         present = dict(re.findall(r"^proxy(?:_(\w+))?[ \t]*=[ \t]*(.*?)[ \t]*$", conf, re.MULTILINE))
         declared = cluster.proxy.https or cluster.proxy.http
         assert declared
+
+        # dnf accepts the credentials either in the proxy's URL, or as separate settings.
         if present.get("", "").rstrip("/") == address(cluster, declared):
             return
         assert present.get("", "").rstrip("/") == str(declared).rstrip("/"), "dnf uses a different proxy, or none"

@@ -1,4 +1,8 @@
-"""The guide's chapter "Selinux"."""
+"""Checks of `mesosctl verify` that SELinux is in the declared mode, now and after a reboot.
+
+They cover the chapter "Selinux" of docs/install-guide.md. `@check` selects the clusters that a test applies to, and the
+test's docstring is its title in the report. `host` runs commands on the tested host (testinfra).
+"""
 
 from __future__ import annotations
 
@@ -18,10 +22,15 @@ def managed(cluster: Cluster) -> bool:
 
 
 def present_mode(host: Host, cluster: Cluster) -> str:
-    """The kernel's mode. Skips the check on a host that is left alone."""
+    """Return the SELinux mode of the running kernel.
+
+    Skips the check on a host whose mode mesosctl does not change: one without SELinux, or one where it is disabled and
+    the inventory sets no mode.
+    """
     if not host.file(CONFIG).exists:
         pytest.skip("the host has no SELinux")
-    # getenforce is in a package that a host need not have.
+
+    # Read the kernel's file, because getenforce is in a package that may not be installed.
     mode = {"1": "enforcing", "0": "permissive"}.get(host.run(f"cat {ENFORCE}").stdout.strip(), "disabled")
     if mode == "disabled" and cluster.origins.omits_selinux:
         pytest.skip("SELinux is disabled, and the inventory sets no mode")
@@ -34,7 +43,8 @@ def test_selinux_now(host: Host, cluster: Cluster) -> None:
     mode = present_mode(host, cluster)
     allowed = {cluster.selinux.value}
     if cluster.selinux is SelinuxMode.DISABLED:
-        allowed.add("permissive")  # until the next boot
+        # A running kernel cannot disable SELinux, so it is permissive until the next boot.
+        allowed.add("permissive")
     assert mode in allowed, f"it is {mode}"
 
 

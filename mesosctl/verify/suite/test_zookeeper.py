@@ -1,4 +1,9 @@
-"""The guide's chapter "Zookeeper": an ensemble whose members know each other and follow one leader."""
+"""Checks of `mesosctl verify` for ZooKeeper: each server's configuration and service, and the ensemble's quorum.
+
+They cover the chapter "Zookeeper" of docs/install-guide.md. `@check` selects the hosts of a test (`once=True`: one run
+for the whole cluster), and the test's docstring is its title in the report. `host` runs commands on the tested host
+(testinfra), `node` is the same host in the inventory, and `on(node)` connects to another host.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +26,7 @@ TITLE = "ZooKeeper"
 
 CONFIGURATION = "/etc/zookeeper/conf/zoo.cfg"
 Server = Callable[[Node], Host]
+"""The type of the fixture `on`."""
 
 
 def settings(host: Host) -> dict[str, str]:
@@ -33,13 +39,15 @@ def settings(host: Host) -> dict[str, str]:
 
 
 def mode(host: Host, cluster: Cluster) -> str:
-    """The server's mode: leader, follower or standalone; "" if it takes no part."""
+    """Return the server's mode: "leader", "follower" or "standalone", or "" if it is not serving."""
     answer = host.run(zookeeper_service.srvr(cluster))
     return next((line.removeprefix("Mode: ") for line in answer.stdout.splitlines() if line.startswith("Mode: ")), "")
 
 
 def all_modes(on: Server, cluster: Cluster) -> dict[str, str]:
-    """`mode` of all servers by their hosts' names; "" for those that cannot be asked."""
+    """Return the mode of each ZooKeeper server by host name. It is "" for a server that is unreachable or not
+    serving.
+    """
     by_host = {}
     for node in cluster.with_role(Role.ZOOKEEPER):
         try:
@@ -55,15 +63,19 @@ def test_zookeeper_members(host: Host, cluster: Cluster) -> None:
     listed = {name: value.partition(";")[0] for name, value in settings(host).items() if name.startswith("server.")}
     members = cluster.with_role(Role.ZOOKEEPER)
     wanted = {f"server.{node.zookeeper_id}": server_line(node, cluster) for node in members}
+
+    # A standalone server needs no list of members.
     if len(members) == 1 and not listed:
         return
-    if cluster.origins.has_lists:  # the ids are the hosts' own
+    # An inventory that lists hosts by role declares no ids (the hosts record them), so compare only the addresses.
+    if cluster.origins.has_lists:
         assert sorted(listed.values()) == sorted(wanted.values()), f"it lists {listed}"
     else:
         assert listed == wanted, f"it lists {listed}"
 
 
 def server_line(node: Node, cluster: Cluster) -> str:
+    """Return the value of a server's line `server.ID=…` in zoo.cfg."""
     return f"{bracketed(node.address)}:{cluster.zookeeper.peer_port}:{cluster.zookeeper.election_port}"
 
 
@@ -93,6 +105,8 @@ def test_zookeeper_id(host: Host, node: Node, cluster: Cluster) -> None:
     if not cluster.origins.has_lists:
         assert present == str(node.zookeeper_id), f"it is {present}"
         return
+
+    # An inventory that lists hosts by role declares no ids. The id must then be the one that zoo.cfg gives this host.
     assert present.isdecimal(), f"it is {present}"
     if len(cluster.with_role(Role.ZOOKEEPER)) > 1:
         listed = settings(host).get(f"server.{present}", "").partition(";")[0]
@@ -153,6 +167,7 @@ def test_zookeeper_certificate(host: Host, node: Node, cluster: Cluster) -> None
     skip_if_too_old_for_tls(host, cluster)
     if not host.exists("openssl"):
         pytest.skip("the host has no openssl")
+
     address = endpoint(node.address, cluster.zookeeper.client_port)
     command = "timeout 30 openssl s_client -brief -verify_return_error -CAfile %s -connect %s </dev/null"
     answer = host.run(command, tls.TRUSTSTORE, address).stderr
