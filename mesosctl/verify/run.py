@@ -82,14 +82,14 @@ def run(
     for name in ("PYTEST_ADDOPTS", "PYTEST_PLUGINS"):
         os.environ.pop(name, None)
 
-    words = ["-k", selection.words] if selection.words else []
+    keyword_options = ["-k", selection.words] if selection.words else []
     folders = [str(folder.resolve()) for folder in selection.folders]
     with as_file(files("mesosctl.verify").joinpath("suite")) as suite:
         plugin = Plugin(cluster, selection, suite, parallel=parallel, tell=tell)
-        options = ["-c", os.devnull, f"--rootdir={suite}", *PLAINLY, *EXPLANATIONS, *words]
+        options = ["-c", os.devnull, f"--rootdir={suite}", *PLAINLY, *EXPLANATIONS, *keyword_options]
 
         # pytest's own report is discarded. Its terminal plugin has to stay: pytest 8 explains no comparison without it.
-        with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()) as said:
+        with redirect_stdout(io.StringIO()), redirect_stderr(io.StringIO()) as pytest_stderr:
             try:
                 status = pytest.main([str(suite), *folders, *options], [plugin, plugin.report_mask])
             # pytest does not catch a skip in a folder's topmost conftest.
@@ -100,7 +100,7 @@ def run(
     if status is pytest.ExitCode.INTERRUPTED:
         raise KeyboardInterrupt
     if status is pytest.ExitCode.USAGE_ERROR:
-        message = said.getvalue().strip().removeprefix("ERROR: ")
+        message = pytest_stderr.getvalue().strip().removeprefix("ERROR: ")
         # pytest reads the `-k` expression only after collecting, so the error is about the expression.
         if plugin.has_collected:
             raise UsageError(message, fix="use words joined by and, or, not")
@@ -273,7 +273,8 @@ class Plugin(Fixtures):
         # One dry run compares the managed files of all hosts, so it runs before their processes are forked.
         checks = [item for item in items if isinstance(item, pytest.Function) and self._is_shipped(item)]
         self._selected_checks = {item.originalname for item in checks}
-        if compared := [self._cluster.host(place_of(it)) for it in checks if it.originalname == MANAGED_FILES_TEST]:
+        compared = [self._cluster.host(place_of(item)) for item in checks if item.originalname == MANAGED_FILES_TEST]
+        if compared:
             with wait_for_new_threads():
                 self._file_comparisons = compare_managed_files(self._cluster, compared, parallel=self._parallel)
 
@@ -299,9 +300,9 @@ class Plugin(Fixtures):
         self._place = place
         outcomes, check_outcomes = [], []
         try:
-            for item, following in zip(items, [*items[1:], None], strict=True):
+            for item, next_item in zip(items, [*items[1:], None], strict=True):
                 self._reports = []
-                item.config.hook.pytest_runtest_protocol(item=item, nextitem=following)
+                item.config.hook.pytest_runtest_protocol(item=item, nextitem=next_item)
 
                 if self._reports:
                     is_shipped = self._is_shipped(item)

@@ -57,16 +57,16 @@ def running(host: Host, name: str) -> None:
         assert status.rc == 0, status.stdout.strip() or f"its status is {status.rc}"
 
 
-def open_files(host: Host, name: str, wanted: int) -> None:
+def open_files(host: Host, name: str, minimum: int) -> None:
     """Fail if the service may open fewer than `minimum` files."""
     if systemd(host):
         limit = host.check_output("systemctl show -p LimitNOFILE --value %s", name)
     else:
-        said = host.check_output("/etc/init.d/%s status", name)
-        process = re.search("[0-9]+", said)
-        assert process, f"its init script says: {said}"
-        limit = host.check_output("awk '/^Max open files/ { print $4 }' /proc/%s/limits", process[0])
-    assert limit in ("infinity", "unlimited") or int(limit) >= wanted, f"it may open {limit} files"
+        status = host.check_output("/etc/init.d/%s status", name)
+        pid_match = re.search("[0-9]+", status)
+        assert pid_match, f"its init script says: {status}"
+        limit = host.check_output("awk '/^Max open files/ { print $4 }' /proc/%s/limits", pid_match[0])
+    assert limit in ("infinity", "unlimited") or int(limit) >= minimum, f"it may open {limit} files"
 
 
 def environment(host: Host, path: str, prefix: str) -> dict[str, str]:

@@ -60,17 +60,17 @@ def key_files(host: Host, user: str) -> list[str]:
     """Return the paths from which sshd reads a user's public keys (AuthorizedKeysFile in sshd_config(5))."""
     # The setting can depend on the user and the connection, so `sshd -T` is given both. It prints nothing while the
     # directory of the sshd service is missing, and then the default path is assumed.
-    asked = host.run(
+    configured = host.run(
         "set -- ${SSH_CONNECTION:-127.0.0.1 0 127.0.0.1 22}; PATH=$PATH:/usr/sbin sshd -T "
         "-C user=%s,host=$1,addr=$1,laddr=$3,lport=$4 | sed -n 's/^authorizedkeysfile //p'",
         user,
     )
 
-    number, home = host.check_output("getent passwd %s | cut -d: -f3,6", user).split(":")
-    tokens = {"%%": "%", "%h": home, "%u": user, "%U": number}
+    uid, home = host.check_output("getent passwd %s | cut -d: -f3,6", user).split(":")
+    tokens = {"%%": "%", "%h": home, "%u": user, "%U": uid}
     paths = [
         re.sub("%[%huU]", lambda match: tokens[match[0]], path)
-        for path in asked.stdout.split() or [".ssh/authorized_keys"]
+        for path in configured.stdout.split() or [".ssh/authorized_keys"]
     ]
     return [path if path.startswith("/") else f"{home}/{path}" for path in paths if path != "none"]
 
@@ -112,19 +112,19 @@ def test_masters_reach_all(host: Host, node: Node, cluster: Cluster, on: Callabl
 
     # A host that denies root a session by its own configuration only skips the check. Any other failure fails it.
     faults: list[str] = []
-    closed: dict[str, list[str]] = {}
+    denied_by_reason: dict[str, list[str]] = {}
     for other in (other for other in cluster.hosts if other.name in failures):
         key, message = failures[other.name]
         if setting := _obstacle(cluster, node, other, on):
-            closed.setdefault(setting, []).append(other.name)
+            denied_by_reason.setdefault(setting, []).append(other.name)
         elif key == "accepted":
-            closed.setdefault("the key is accepted, but root gets no session", []).append(other.name)
+            denied_by_reason.setdefault("the key is accepted, but root gets no session", []).append(other.name)
         else:
             faults.append(f"{other.name} ({message})")
 
     assert not faults, f"not reached: {some(faults, 'hosts')}"
-    if closed:
-        where = "; ".join(f"{host_list(names, 60)} ({setting})" for setting, names in closed.items())
+    if denied_by_reason:
+        where = "; ".join(f"{host_list(names, 60)} ({setting})" for setting, names in denied_by_reason.items())
         pytest.skip(f"sshd refuses root's login on {where}, so the guide's start scripts do not work there")
 
 
@@ -150,21 +150,25 @@ def test_agents_hold_no_private_key(host: Host, node: Node, cluster: Cluster) ->
         "for key in ~root/.ssh/*; do grep -q 'PRIVATE KEY' \"$key\" 2>/dev/null || continue; "
         "ssh-keygen -y -P '' -f \"$key\" </dev/null; done"
     )
-    held = {key_of(line) for line in search.stdout.splitlines()}
-    assert key_of(cluster.keys.node_public) not in held, "root has the nodes' private key"
+    public_keys = {key_of(line) for line in search.stdout.splitlines()}
+    assert key_of(cluster.keys.node_public) not in public_keys, "root has the nodes' private key"
 
 
 @check()
 def test_open_files_of_a_login(host: Host, cluster: Cluster) -> None:
     """Login sessions can open the declared number of files"""
     lines = host.check_output("cat /etc/security/limits.conf /etc/security/limits.d/*.conf 2>/dev/null || true")
-    wanted = {(who, kind, "nofile"): str(cluster.limits.nofile) for who in ("*", "root") for kind in ("soft", "hard")}
+    expected_limits = {
+        (user, kind, "nofile"): str(cluster.limits.nofile) for user in ("*", "root") for kind in ("soft", "hard")
+    }
 
     # If several lines set the same limit for a user, the last one counts (limits.conf(5)).
     limits = {tuple(words[:3]): words[3] for line in lines.splitlines() if len(words := line.split()) == 4}
 
     wrong = [
-        f"{' '.join(what)} {limits.get(what, 'is not set')}" for what in wanted if limits.get(what) != wanted[what]
+        f"{' '.join(key)} {limits.get(key, 'is not set')}"
+        for key in expected_limits
+        if limits.get(key) != expected_limits[key]
     ]
     assert not wrong, ", ".join(wrong)
 
@@ -173,9 +177,9 @@ def test_open_files_of_a_login(host: Host, cluster: Cluster) -> None:
 def test_names(host: Host, node: Node, cluster: Cluster) -> None:
     """The names of all hosts of the cluster resolve"""
     # Leave out hosts that are named after an address that only the control machine reaches: no host uses that name.
-    named = [other for other in cluster.hosts if not is_named_after_foreign_address(other)]
-    for other, resolved in look_up(host, named):
+    named_hosts = [other for other in cluster.hosts if not is_named_after_foreign_address(other)]
+    for other, resolved in look_up(host, named_hosts):
         # Debian gives a host's own name a loopback address.
         is_itself = other.name == node.name and any(map(is_loopback, resolved))
-        found = " ".join(sorted(resolved)) or "unknown"
-        assert other.ip in resolved or is_itself, f"{other.name} is {found}, not {other.ip}"
+        addresses = " ".join(sorted(resolved)) or "unknown"
+        assert other.ip in resolved or is_itself, f"{other.name} is {addresses}, not {other.ip}"

@@ -60,8 +60,8 @@ def test_docker_repository(host: Host, cluster: Cluster) -> None:
     elif cluster.docker.source == "auto":
         pytest.skip("the engine is the distribution's own")
     else:
-        told = host.check_output("apt-get indextargets --format '$(SITE) $(TRUSTED)' 'Created-By: Packages'")
-        sources = [line for line in told.splitlines() if line.startswith(address) and line.endswith(" yes")]
+        index_targets = host.check_output("apt-get indextargets --format '$(SITE) $(TRUSTED)' 'Created-By: Packages'")
+        sources = [line for line in index_targets.splitlines() if line.startswith(address) and line.endswith(" yes")]
         assert sources, f"apt has no list of packages from {address} with a good signature"
 
 
@@ -72,9 +72,9 @@ def enabled_and_checked(host: Host, address: str) -> None:
     repositories = [section for section in settings.values() if section.get("baseurl", "").startswith(address)]
     assert repositories, f"no repository of dnf is {address}"
 
-    true = ("1", "yes", "true", "on")
-    enabled = [section for section in repositories if section.get("enabled", "1").lower() in true]
+    true_values = ("1", "yes", "true", "on")
+    enabled = [section for section in repositories if section.get("enabled", "1").lower() in true_values]
     assert enabled, f"{', '.join(section.name for section in repositories)} is not enabled"
 
-    unchecked = [section.name for section in enabled if section.get("gpgcheck", "0").lower() not in true]
+    unchecked = [section.name for section in enabled if section.get("gpgcheck", "0").lower() not in true_values]
     assert not unchecked, f"the signatures of {', '.join(unchecked)} are not checked"

@@ -77,7 +77,7 @@ def test_firewall_after_a_boot(host: Host) -> None:
         pytest.skip("mesosctl has no rules in a running firewalld")
 
     options = {"runtime": "", "permanent": "--permanent"}
-    listed = {
+    rich_rules = {
         (store, zone): host.check_output(f"firewall-cmd {options[store]} --zone=%s --list-rich-rules", zone)
         for store, zone in {rule[:2] for rule in rules}
     }
@@ -85,6 +85,6 @@ def test_firewall_after_a_boot(host: Host) -> None:
     missing = [
         f"{ports} for {source} ({store})"
         for store, zone, ports, source in rules
-        if f'address="{source}" port port="{ports}"' not in listed[store, zone]
+        if f'address="{source}" port port="{ports}"' not in rich_rules[store, zone]
     ]
     assert not missing, f"it lacks {', '.join(missing)}"

@@ -51,14 +51,14 @@ def test_redirects(node: Node, cluster: Cluster, ask: Ask) -> None:
     """The master redirects clients to the leader"""
     answer = ask(node, Role.MASTER, "/redirect")
     assert answer.status == 307, f"/redirect answers {answer.status}"
-    place = answer.headers.get("location", "").partition("//")[2].partition("/")[0]
-    known = {at_port(other, cluster.mesos.master.port) for other in cluster.with_role(Role.MASTER)}
-    assert place in known, f"it sends them to {place or 'nowhere'}"
+    leader_address = answer.headers.get("location", "").partition("//")[2].partition("/")[0]
+    master_addresses = {at_port(other, cluster.mesos.master.port) for other in cluster.with_role(Role.MASTER)}
+    assert leader_address in master_addresses, f"it sends them to {leader_address or 'nowhere'}"
 
 
 @check(Role.MASTER, once=True, when=several)
 def test_masters_agree(cluster: Cluster, ask: Ask) -> None:
     """All masters name the same leader"""
     answers = answering(ask, cluster, Role.MASTER, "/redirect")
-    named = {name: answer.headers.get("location", "nobody") for name, answer in answers.items()}
-    assert len(set(named.values())) == 1, f"they name {named or 'nobody'}"
+    leaders = {name: answer.headers.get("location", "nobody") for name, answer in answers.items()}
+    assert len(set(leaders.values())) == 1, f"they name {leaders or 'nobody'}"

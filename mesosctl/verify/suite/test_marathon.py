@@ -52,9 +52,9 @@ def test_marathon_answers(host: Host, node: Node, cluster: Cluster, ask: Ask) ->
 def test_one_marathon_leads(cluster: Cluster, ask: Ask) -> None:
     """One Marathon leads, and all name the same leader"""
     answers = answering(ask, cluster, Role.MARATHON, "/v2/leader")
-    named = {name: answer.json.get("leader") for name, answer in answers.items() if answer.status == 200}
-    assert named, "none leads"
-    assert len(set(named.values())) == 1, f"they name {named}"
+    leaders = {name: answer.json.get("leader") for name, answer in answers.items() if answer.status == 200}
+    assert leaders, "none leads"
+    assert len(set(leaders.values())) == 1, f"they name {leaders}"
 
 
 @check(Role.MARATHON, once=True)

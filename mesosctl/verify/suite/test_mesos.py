@@ -72,41 +72,41 @@ def has_zookeeper(cluster: Cluster) -> bool:
 @check(Role.MASTER)
 def test_master_environment(host: Host, cluster: Cluster) -> None:
     """mesos-master-env.sh has the declared directories and port"""
-    present = environment(host, f"{configuration(cluster)}/mesos-master-env.sh", PREFIX)
-    wanted = {
+    actual = environment(host, f"{configuration(cluster)}/mesos-master-env.sh", PREFIX)
+    expected = {
         "work_dir": cluster.mesos.master.work_dir,
         "log_dir": cluster.mesos.log_dir,
         "port": str(cluster.mesos.master.port),
         **cluster.mesos.master.flags,
     }
-    wrong = {name: present.get(name, "") for name, value in wanted.items() if present.get(name, "") != value}
+    wrong = {name: actual.get(name, "") for name, value in expected.items() if actual.get(name, "") != value}
     assert not wrong, f"it has {wrong}"
 
 
 @check(Role.AGENT)
 def test_agent_environment(host: Host, node: Node, cluster: Cluster) -> None:
     """mesos-agent-env.sh has the declared directories, port and containerizers"""
-    present = environment(host, f"{configuration(cluster)}/mesos-agent-env.sh", PREFIX)
+    actual = environment(host, f"{configuration(cluster)}/mesos-agent-env.sh", PREFIX)
     agent = cluster.agent(node)
-    wanted = {
+    expected = {
         "work_dir": agent.work_dir,
         "log_dir": cluster.mesos.log_dir,
         "port": str(agent.port),
         "containerizers": ",".join(agent.containerizers),
         **agent.flags,
     }
-    wanted.pop("executor_environment_variables", None)  # Apache Mesos needs more of them for TLS
+    expected.pop("executor_environment_variables", None)  # Apache Mesos needs more of them for TLS
 
-    wrong = {name: present.get(name, "") for name, value in wanted.items() if present.get(name, "") != value}
+    wrong = {name: actual.get(name, "") for name, value in expected.items() if actual.get(name, "") != value}
     assert not wrong, f"it has {wrong}"
 
 
 @check(Role.AGENT)
 def test_slave_environment(host: Host, cluster: Cluster) -> None:
     """mesos-slave-env.sh, the guide's name for the same file, has the same content"""
-    first = environment(host, f"{configuration(cluster)}/mesos-agent-env.sh", PREFIX)
-    second = environment(host, f"{configuration(cluster)}/mesos-slave-env.sh", PREFIX)
-    assert first == second, "the two files differ"
+    agent_variables = environment(host, f"{configuration(cluster)}/mesos-agent-env.sh", PREFIX)
+    slave_variables = environment(host, f"{configuration(cluster)}/mesos-slave-env.sh", PREFIX)
+    assert agent_variables == slave_variables, "the two files differ"
 
 
 @check(Role.MASTER)
@@ -114,16 +114,16 @@ def test_lists_of_nodes(host: Host, cluster: Cluster) -> None:
     """masters, slaves and agents list the nodes for the start scripts"""
     masters = {node.address for node in cluster.with_role(Role.MASTER)}
     agents = {node.address for node in cluster.with_role(Role.AGENT)}
-    for name, wanted in (("masters", masters), ("slaves", agents), ("agents", agents)):
+    for name, expected in (("masters", masters), ("slaves", agents), ("agents", agents)):
         listed = nodes(host, cluster, name)
-        assert listed == wanted, f"{name} lists {', '.join(sorted(listed)) or 'nobody'}"
+        assert listed == expected, f"{name} lists {', '.join(sorted(listed)) or 'nobody'}"
 
 
 @check(Role.MASTER)
 def test_start_scripts(host: Host, cluster: Cluster) -> None:
     """The guide's start and stop scripts exist"""
-    what = ("cluster", "masters", "agents", "slaves")
-    names = [f"mesos-{verb}-{target}.sh" for verb in ("start", "stop") for target in what]
+    targets = ("cluster", "masters", "agents", "slaves")
+    names = [f"mesos-{verb}-{target}.sh" for verb in ("start", "stop") for target in targets]
     search = f"for name in {' '.join(names)}; do test -x %s/sbin/$name || echo $name; done"
     missing = host.check_output(search, cluster.mesos.prefix).split()
     assert not missing, f"missing in {cluster.mesos.prefix}/sbin: {', '.join(missing)}"
@@ -132,17 +132,17 @@ def test_start_scripts(host: Host, cluster: Cluster) -> None:
 @check(Role.MASTER)
 def test_master_program(host: Host, cluster: Cluster) -> None:
     """mesos-master is installed in the prefix and works"""
-    told = host.run("%s --version", f"{cluster.mesos.prefix}/sbin/mesos-master")
-    assert told.rc == 0, told.stderr.strip() or "it does not start"
-    assert told.stdout.startswith("mesos "), f"it says {told.stdout.strip()!r}"
+    version = host.run("%s --version", f"{cluster.mesos.prefix}/sbin/mesos-master")
+    assert version.rc == 0, version.stderr.strip() or "it does not start"
+    assert version.stdout.startswith("mesos "), f"it says {version.stdout.strip()!r}"
 
 
 @check(Role.AGENT)
 def test_agent_program(host: Host, cluster: Cluster) -> None:
     """mesos-agent is installed in the prefix and works"""
-    told = host.run("%s --version", f"{cluster.mesos.prefix}/sbin/mesos-agent")
-    assert told.rc == 0, told.stderr.strip() or "it does not start"
-    assert told.stdout.startswith("mesos "), f"it says {told.stdout.strip()!r}"
+    version = host.run("%s --version", f"{cluster.mesos.prefix}/sbin/mesos-agent")
+    assert version.rc == 0, version.stderr.strip() or "it does not start"
+    assert version.stdout.startswith("mesos "), f"it says {version.stdout.strip()!r}"
 
 
 @check(Role.MASTER)

@@ -41,9 +41,9 @@ def ask(host: Host, cluster: Cluster, port: int, path: str, *, anonymous: bool =
 
 def answer(host: Host, cluster: Cluster, port: int, path: str) -> str:
     """Return the body of the response from a port of the host. Fails unless the status is 200."""
-    answered = ask(host, cluster, port, path)
-    assert answered.status == 200, f"{path} answers with status {answered.status}"
-    return answered.body.decode()
+    response = ask(host, cluster, port, path)
+    assert response.status == 200, f"{path} answers with status {response.status}"
+    return response.body.decode()
 
 
 def data(host: Host, cluster: Cluster, path: str) -> Any:
@@ -138,6 +138,8 @@ def test_alertmanagers_know_each_other(host: Host, cluster: Cluster) -> None:
     """The Alertmanagers know each other, so that an alert arrives once"""
     response = host.run(alertmanager.ask(cluster, "/api/v2/status")).stdout
     assert " 200 " in response.partition("\n")[0], "it does not answer"
-    known = len(json.loads(response.partition("\n\n")[2])["cluster"]["peers"])
+    peer_count = len(json.loads(response.partition("\n\n")[2])["cluster"]["peers"])
     expected = len(cluster.with_role(Role.MONITORING))
-    assert known >= expected, f"it knows {known} of {expected}; is monitoring.alerts.gossip_port open between them?"
+    assert peer_count >= expected, (
+        f"it knows {peer_count} of {expected}; is monitoring.alerts.gossip_port open between them?"
+    )

@@ -79,19 +79,19 @@ def direct(cluster: Cluster) -> set[str]:
     return set(cluster.proxy.no_proxy.hosts) | (nodes if cluster.proxy.no_proxy.nodes else set())
 
 
-def compare(present: dict[str, str], cluster: Cluster, schemes: tuple[str, ...] = ("http", "https", "ftp")) -> None:
+def compare(actual_urls: dict[str, str], cluster: Cluster, schemes: tuple[str, ...] = ("http", "https", "ftp")) -> None:
     """Fail if `actual_urls` has another proxy than the declared one for one of `schemes`. Never prints a password."""
-    for scheme, wanted in expected(cluster).items():
+    for scheme, expected_url in expected(cluster).items():
         if scheme in schemes:
-            has = present.get(scheme, "").rstrip("/")
-            shown = LOGIN.sub("//", has) or "no proxy"
-            assert shown == LOGIN.sub("//", wanted), f"{scheme} goes to {shown}"
-            assert has == wanted, f"{scheme} goes to the proxy with a different login, or none"
+            actual_url = actual_urls.get(scheme, "").rstrip("/")
+            without_login = LOGIN.sub("//", actual_url) or "no proxy"
+            assert without_login == LOGIN.sub("//", expected_url), f"{scheme} goes to {without_login}"
+            assert actual_url == expected_url, f"{scheme} goes to the proxy with a different login, or none"
 
 
-def no_proxy(present: str, cluster: Cluster) -> None:
+def no_proxy(value: str, cluster: Cluster) -> None:
     """Fail if the value of a `no_proxy` setting lacks a host that must be reached directly."""
-    missing = direct(cluster) - set(re.split(r"[,\s]+", present))
+    missing = direct(cluster) - set(re.split(r"[,\s]+", value))
     assert not missing, f"not reached directly: {', '.join(sorted(missing))}"
 
 
@@ -134,17 +134,17 @@ def not_overridden(host: Host, node: Node, cluster: Cluster, name: str) -> None:
 def test_login_shell(host: Host, node: Node, cluster: Cluster) -> None:
     """Login shells have the proxy variables, in lower and upper case"""
     not_overridden(host, node, cluster, "profile")
-    present = variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
-    compare({scheme: present.get(f"{scheme}_proxy", "") for scheme in expected(cluster)}, cluster)
-    compare({scheme: present.get(f"{scheme.upper()}_PROXY", "") for scheme in expected(cluster)}, cluster)
+    environment = variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
+    compare({scheme: environment.get(f"{scheme}_proxy", "") for scheme in expected(cluster)}, cluster)
+    compare({scheme: environment.get(f"{scheme.upper()}_PROXY", "") for scheme in expected(cluster)}, cluster)
 
 
 @check(when=tool("profile"))
 def test_login_shell_direct(host: Host, cluster: Cluster) -> None:
     """Login shells connect to the cluster's hosts directly"""
-    present = variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
-    no_proxy(present.get("no_proxy", ""), cluster)
-    no_proxy(present.get("NO_PROXY", ""), cluster)
+    environment = variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
+    no_proxy(environment.get("no_proxy", ""), cluster)
+    no_proxy(environment.get("NO_PROXY", ""), cluster)
 
 
 @check(Role.AGENT, when=lambda cluster: tool("profile")(cluster) or tool("containers")(cluster))
@@ -182,8 +182,8 @@ def targets(host: Host, addresses: Iterable[str]) -> dict[str, str]:
     if host.run("command -v wget && unshare -n true").rc != 0:
         return {}
 
-    told = host.run(TARGETS.replace("ADDRESSES", " ".join(map(shlex.quote, addresses)))).stdout
-    return {address: to.rstrip(".") for address, _, to in (line.partition(" ") for line in told.splitlines())}
+    output = host.run(TARGETS.replace("ADDRESSES", " ".join(map(shlex.quote, addresses)))).stdout
+    return {address: target.rstrip(".") for address, _, target in (line.partition(" ") for line in output.splitlines())}
 
 
 @check(when=tool("wget"))
@@ -193,23 +193,24 @@ def test_wget_proxy(host: Host, node: Node, cluster: Cluster) -> None:
 
     for path in ("/etc/wgetrc", *(f"{home}/.wgetrc" for home in homes(host, cluster))):
         text = host.check_output("cat %s", path)
-        present = {
-            name.strip().replace("-", "_"): value.strip()
-            for name, sign, value in (line.partition("=") for line in text.splitlines())
-            if sign and not name.lstrip().startswith("#")
-        }
-        compare({scheme: present.get(f"{scheme}_proxy", "") for scheme in expected(cluster)}, cluster)
-        assert present.get("use_proxy", "on") == "on", f"{path} switches the proxy off"
-        no_proxy(present.get("no_proxy", ""), cluster)
+        settings: dict[str, str] = {}
+        for line in text.splitlines():
+            name, sign, value = line.partition("=")
+            if sign and not name.lstrip().startswith("#"):
+                settings[name.strip().replace("-", "_")] = value.strip()
+
+        compare({scheme: settings.get(f"{scheme}_proxy", "") for scheme in expected(cluster)}, cluster)
+        assert settings.get("use_proxy", "on") == "on", f"{path} switches the proxy off"
+        no_proxy(settings.get("no_proxy", ""), cluster)
 
     # Besides reading the files, see where wget really connects to.
     declared = {"http": cluster.proxy.http, "https": cluster.proxy.https}
     proxies = {f"{scheme}://outside.invalid/": proxy for scheme, proxy in declared.items() if proxy}
-    for url, to in targets(host, proxies).items():
-        wanted = proxies[url].host
-        assert to.strip("[]") == wanted or re.fullmatch(rf"\[?{re.escape(wanted)}\]?:{proxies[url].port}", to), (
-            f"wget connects to {to or 'nobody'} for {url}"
-        )
+    for url, target in targets(host, proxies).items():
+        proxy_host = proxies[url].host
+        assert target.strip("[]") == proxy_host or re.fullmatch(
+            rf"\[?{re.escape(proxy_host)}\]?:{proxies[url].port}", target
+        ), f"wget connects to {target or 'nobody'} for {url}"
 
 
 @check(Role.AGENT, when=lambda cluster: tool("docker")(cluster) and cluster.docker.source != "none")
@@ -217,32 +218,34 @@ def test_docker_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """The Docker engine pulls images through the proxy"""
     not_overridden(host, node, cluster, "docker")
 
-    told = host.check_output("docker info --format '{{.HTTPProxy}}|{{.HTTPSProxy}}|{{.NoProxy}}'")
-    http, https, without = told.split("|")
+    info = host.check_output("docker info --format '{{.HTTPProxy}}|{{.HTTPSProxy}}|{{.NoProxy}}'")
+    http, https, direct_hosts = info.split("|")
     # `docker info` masks the credentials in a proxy's URL.
-    hidden = {scheme: LOGIN.sub("//xxxxx:xxxxx@", url) for scheme, url in expected(cluster).items()}
-    for scheme, present in (("http", http), ("https", https)):
-        assert present.rstrip("/") == hidden.get(scheme, ""), f"{scheme} goes to {present or 'no proxy'}"
+    masked_urls = {scheme: LOGIN.sub("//xxxxx:xxxxx@", url) for scheme, url in expected(cluster).items()}
+    for scheme, actual_url in (("http", http), ("https", https)):
+        assert actual_url.rstrip("/") == masked_urls.get(scheme, ""), f"{scheme} goes to {actual_url or 'no proxy'}"
 
-    missing = set(cluster.proxy.no_proxy.hosts) - set(without.split(","))
+    missing = set(cluster.proxy.no_proxy.hosts) - set(direct_hosts.split(","))
     assert not missing, f"not reached directly: {', '.join(sorted(missing))}"
 
     # The daemon's environment has the real credentials.
-    started = variables(host.check_output("tr '\\0' '\\n' </proc/$(pgrep -o -x dockerd)/environ"))
+    daemon_environment = variables(host.check_output("tr '\\0' '\\n' </proc/$(pgrep -o -x dockerd)/environ"))
     compare(
-        {scheme: started.get(f"{scheme.upper()}_PROXY", "") for scheme in ("http", "https")}, cluster, ("http", "https")
+        {scheme: daemon_environment.get(f"{scheme.upper()}_PROXY", "") for scheme in ("http", "https")},
+        cluster,
+        ("http", "https"),
     )
 
 
 @check(when=lambda cluster: cluster.proxy.configured and bool(cluster.proxy.password))
 def test_password_is_kept(host: Host, cluster: Cluster) -> None:
     """Only the user who needs the proxy's password can read it"""
-    own = [f"{home}/{name}" for home in homes(host, cluster) for name in (".wgetrc", ".m2/settings.xml")]
+    user_files = [f"{home}/{name}" for home in homes(host, cluster) for name in (".wgetrc", ".m2/settings.xml")]
     proxies = "|".join(re.escape(proxy.host) for proxy in (cluster.proxy.http, cluster.proxy.https) if proxy)
-    paths = " ".join(map(shlex.quote, [*own, *OF_ROOT]))
-    telling = host.run(f"grep -lE '{proxies}' {paths} 2>/dev/null").stdout.splitlines()
+    paths = " ".join(map(shlex.quote, [*user_files, *OF_ROOT]))
+    files_with_proxy = host.run(f"grep -lE '{proxies}' {paths} 2>/dev/null").stdout.splitlines()
 
-    modes = {path: host.check_output("stat -c %%a %s", path) for path in telling}
+    modes = {path: host.check_output("stat -c %%a %s", path) for path in files_with_proxy}
     readable = [path for path, mode in modes.items() if int(mode, 8) & 0o077]
     assert not readable, f"others read {', '.join(readable)}"
 
@@ -254,17 +257,17 @@ def test_maven_proxy(host: Host, node: Node, cluster: Cluster) -> None:
 
     for home in homes(host, cluster):
         root = xml.etree.ElementTree.fromstring(host.check_output("cat %s", f"{home}/.m2/settings.xml"))
-        present: dict[str, dict[str, str]] = {}
+        active_proxies: dict[str, dict[str, str]] = {}
         for proxy in root.iterfind(".//{*}proxies/{*}proxy"):
             values = {field.tag.rpartition("}")[2]: field.text or "" for field in proxy}
             if values.get("active", "true") == "true":
-                present.setdefault(values.get("protocol", "http"), values)  # Maven uses the first
+                active_proxies.setdefault(values.get("protocol", "http"), values)  # Maven uses the first
 
         for scheme, declared in (("http", cluster.proxy.http), ("https", cluster.proxy.https)):
             if declared:
-                values = present.get(scheme, {})
-                place = f"{values.get('host')}:{values.get('port', '8080')}" if values else "no proxy"
-                assert place == f"{declared.host}:{declared.port}", f"{scheme} goes to {place}"
+                values = active_proxies.get(scheme, {})
+                endpoint = f"{values.get('host')}:{values.get('port', '8080')}" if values else "no proxy"
+                assert endpoint == f"{declared.host}:{declared.port}", f"{scheme} goes to {endpoint}"
                 login = values.get("username", ""), values.get("password", "")
                 assert login == credentials(cluster), f"{scheme} goes to the proxy with a different login, or none"
 
@@ -276,15 +279,15 @@ def test_git_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     if not host.exists("git"):
         pytest.skip("git is not installed")
 
-    wanted = expected(cluster)
-    present = {
+    expected_urls = expected(cluster)
+    actual_urls = {
         scheme: host.run(
             "HOME=/root git config --get-urlmatch http.proxy %s", f"{scheme}://outside.invalid/"
         ).stdout.strip()
-        for scheme in wanted
+        for scheme in expected_urls
         if scheme != "ftp"
     }
-    compare({**present, "https": present.get("https", "")}, cluster, ("http",))
+    compare({**actual_urls, "https": actual_urls.get("https", "")}, cluster, ("http",))
 
 
 @check(when=tool("git"))
@@ -309,19 +312,19 @@ def test_package_manager_proxy(host: Host, node: Node, cluster: Cluster) -> None
 
     if host.exists("apt-config"):
         dump = host.check_output("apt-config dump")
-        present = dict(re.findall(r'^Acquire::(https?|ftp)::Proxy "(.*)";$', dump, re.MULTILINE))
-        compare(present, cluster)
+        settings = dict(re.findall(r'^Acquire::(https?|ftp)::Proxy "(.*)";$', dump, re.MULTILINE))
+        compare(settings, cluster)
     else:
         conf = host.check_output("cat /etc/dnf/dnf.conf 2>/dev/null || cat /etc/yum.conf")
-        present = dict(re.findall(r"^proxy(?:_(\w+))?[ \t]*=[ \t]*(.*?)[ \t]*$", conf, re.MULTILINE))
+        settings = dict(re.findall(r"^proxy(?:_(\w+))?[ \t]*=[ \t]*(.*?)[ \t]*$", conf, re.MULTILINE))
         declared = cluster.proxy.https or cluster.proxy.http
         assert declared
 
         # dnf accepts the credentials either in the proxy's URL, or as separate settings.
-        if present.get("", "").rstrip("/") == address(cluster, declared):
+        if settings.get("", "").rstrip("/") == address(cluster, declared):
             return
-        assert present.get("", "").rstrip("/") == str(declared).rstrip("/"), "dnf uses a different proxy, or none"
-        login = (present.get("username", ""), present.get("password", ""))
+        assert settings.get("", "").rstrip("/") == str(declared).rstrip("/"), "dnf uses a different proxy, or none"
+        login = (settings.get("username", ""), settings.get("password", ""))
         assert login == credentials(cluster), "dnf sends a different name or password to the proxy"
 
 

@@ -31,11 +31,12 @@ Server = Callable[[Node], Host]
 
 def settings(host: Host) -> dict[str, str]:
     lines = host.check_output("cat %s", CONFIGURATION).splitlines()
-    return {
-        name.strip(): value.strip()
-        for name, sign, value in (line.partition("=") for line in lines if not line.lstrip().startswith("#"))
-        if sign
-    }
+    values: dict[str, str] = {}
+    for line in lines:
+        name, sign, value = line.partition("=")
+        if sign and not line.lstrip().startswith("#"):
+            values[name.strip()] = value.strip()
+    return values
 
 
 def mode(host: Host, cluster: Cluster) -> str:
@@ -62,16 +63,16 @@ def test_zookeeper_members(host: Host, cluster: Cluster) -> None:
     """zoo.cfg lists every member with its ports"""
     listed = {name: value.partition(";")[0] for name, value in settings(host).items() if name.startswith("server.")}
     members = cluster.with_role(Role.ZOOKEEPER)
-    wanted = {f"server.{node.zookeeper_id}": server_line(node, cluster) for node in members}
+    expected = {f"server.{node.zookeeper_id}": server_line(node, cluster) for node in members}
 
     # A standalone server needs no list of members.
     if len(members) == 1 and not listed:
         return
     # An inventory that lists hosts by role declares no ids (the hosts record them), so compare only the addresses.
     if cluster.origins.has_lists:
-        assert sorted(listed.values()) == sorted(wanted.values()), f"it lists {listed}"
+        assert sorted(listed.values()) == sorted(expected.values()), f"it lists {listed}"
     else:
-        assert listed == wanted, f"it lists {listed}"
+        assert listed == expected, f"it lists {listed}"
 
 
 def server_line(node: Node, cluster: Cluster) -> str:
@@ -91,9 +92,9 @@ def test_zookeeper_directories(host: Host, cluster: Cluster) -> None:
 @check(Role.ZOOKEEPER)
 def test_zookeeper_purges(host: Host, cluster: Cluster) -> None:
     """Old snapshots are purged as declared"""
-    present, declared = settings(host), cluster.zookeeper.autopurge
-    assert present.get("autopurge.purgeInterval", "0") == str(declared.interval), "the interval is different"
-    assert present.get("autopurge.snapRetainCount", "3") == str(declared.retain), (
+    config, declared = settings(host), cluster.zookeeper.autopurge
+    assert config.get("autopurge.purgeInterval", "0") == str(declared.interval), "the interval is different"
+    assert config.get("autopurge.snapRetainCount", "3") == str(declared.retain), (
         "it keeps a different number of snapshots"
     )
 
@@ -101,16 +102,16 @@ def test_zookeeper_purges(host: Host, cluster: Cluster) -> None:
 @check(Role.ZOOKEEPER)
 def test_zookeeper_id(host: Host, node: Node, cluster: Cluster) -> None:
     """myid is the host's persistent id"""
-    present = host.check_output("cat %s", f"{cluster.zookeeper.data_dir}/myid").strip()
+    myid = host.check_output("cat %s", f"{cluster.zookeeper.data_dir}/myid").strip()
     if not cluster.origins.has_lists:
-        assert present == str(node.zookeeper_id), f"it is {present}"
+        assert myid == str(node.zookeeper_id), f"it is {myid}"
         return
 
     # An inventory that lists hosts by role declares no ids. The id must then be the one that zoo.cfg gives this host.
-    assert present.isdecimal(), f"it is {present}"
+    assert myid.isdecimal(), f"it is {myid}"
     if len(cluster.with_role(Role.ZOOKEEPER)) > 1:
-        listed = settings(host).get(f"server.{present}", "").partition(";")[0]
-        assert listed == server_line(node, cluster), f"it is {present}, which zoo.cfg gives to {listed or 'no server'}"
+        listed = settings(host).get(f"server.{myid}", "").partition(";")[0]
+        assert listed == server_line(node, cluster), f"it is {myid}, which zoo.cfg gives to {listed or 'no server'}"
 
 
 @check(Role.ZOOKEEPER)
@@ -139,10 +140,10 @@ def test_zookeeper_runs(host: Host, cluster: Cluster) -> None:
 @check(Role.ZOOKEEPER)
 def test_zookeeper_takes_part(host: Host, cluster: Cluster) -> None:
     """The server takes part in the quorum"""
-    present = mode(host, cluster)
-    alone = len(cluster.with_role(Role.ZOOKEEPER)) == 1
-    assert present in (("standalone", "leader") if alone else ("leader", "follower")), (
-        f"it is {present or 'not serving'}"
+    server_mode = mode(host, cluster)
+    is_only_server = len(cluster.with_role(Role.ZOOKEEPER)) == 1
+    assert server_mode in (("standalone", "leader") if is_only_server else ("leader", "follower")), (
+        f"it is {server_mode or 'not serving'}"
     )
 
 
@@ -156,9 +157,9 @@ def skip_if_too_old_for_tls(host: Host, cluster: Cluster) -> None:
 def test_zookeeper_requires_tls(host: Host, cluster: Cluster) -> None:
     """zoo.cfg requires TLS of the other servers"""
     skip_if_too_old_for_tls(host, cluster)
-    present = settings(host)
-    assert present.get("sslQuorum") == "true", "sslQuorum is off"
-    assert present.get("portUnification") != "true", "it accepts plain connections too (portUnification)"
+    config = settings(host)
+    assert config.get("sslQuorum") == "true", "sslQuorum is off"
+    assert config.get("portUnification") != "true", "it accepts plain connections too (portUnification)"
 
 
 @check(Role.ZOOKEEPER, when=tls.is_declared)
@@ -178,10 +179,10 @@ def test_zookeeper_certificate(host: Host, node: Node, cluster: Cluster) -> None
 def test_one_zookeeper_leads(on: Server, cluster: Cluster) -> None:
     """One server leads, and all others follow it"""
     modes = all_modes(on, cluster)
-    told = ", ".join(
+    summary = ", ".join(
         f"{name} {f'is {server_mode}' if server_mode else 'does not serve'}" for name, server_mode in modes.items()
     )
-    assert sorted(modes.values()) == ["follower"] * (len(modes) - 1) + ["leader"], told
+    assert sorted(modes.values()) == ["follower"] * (len(modes) - 1) + ["leader"], summary
 
 
 @check(Role.ZOOKEEPER, once=True, when=lambda cluster: len(cluster.with_role(Role.ZOOKEEPER)) > 2)
