@@ -1,7 +1,10 @@
-"""Throw-away hosts on this machine: containers with systemd, sshd, an address and a name of their own.
+"""Labs: groups of throw-away hosts on this machine, for trying out and testing mesosctl.
 
-`up` makes a lab, `find` and `labs` look it up, `down` removes it, `load` brings images to its hosts; a `Lab` runs
-programs on its hosts, cuts their power and their network. Needs root and a Docker engine, or the programs to start one.
+Each host is a Docker container with systemd, sshd, and its own address and host name. `up` creates a lab, `find` and
+`labs` look labs up, `down` removes one, and `load` copies a Docker image to its hosts. A `Lab` object runs programs on
+its hosts, and cuts their power or their network.
+
+Labs need root. They also need a running Docker engine, or the programs to start one.
 """
 
 from mesosctl.distribution.debian import Release

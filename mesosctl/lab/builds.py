@@ -1,4 +1,8 @@
-"""What the recipes of the lab's images share: their inputs, Docker's builder, and the log."""
+"""Helpers for building the Docker images of labs, which are throw-away hosts that run as containers on this machine.
+
+`image.py` and `user_image.py` use them to run build commands, log their output and report progress. A "recipe" is
+everything that goes into an image. Its hash is part of the image's tag, so a changed recipe causes a rebuild.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +25,11 @@ BUILD_LOG = MACHINE_STATE / "build.log"
 LOCAL_CERTIFICATES = Path("/usr/local/share/ca-certificates")
 COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 BUILDERS_LINES = ("--->", "Removing intermediate container", "The command '")
-"""What Docker prints after the line in which a step says why it has failed."""
+"""The prefixes of lines that Docker's builder prints after a failed step's own message. They do not explain a
+failure.
+"""
 ERROR_LINES = ("E: ", "Error: ")
-"""How apt, mmdebstrap and dnf begin an error. It is not always their last line."""
+"""The prefixes of error messages from apt, mmdebstrap and dnf. The error is not always their last line."""
 
 
 class BuildError(MesosctlError):
@@ -31,13 +37,18 @@ class BuildError(MesosctlError):
 
 
 def build_image(docker: DockerEngine, tag: str, recipe: bytes, progress: Progress, options: Sequence[str] = ()) -> None:
-    """`recipe` is a Dockerfile, or a tar archive with one and the files that it copies. Raises BuildError."""
+    """Build an image with `docker build`, and tag it. Raises BuildError.
+
+    `recipe` is a Dockerfile, or a tar archive with a Dockerfile and the files that it copies. `options` are additional
+    options for `docker build`.
+    """
     phases = {
         "Get:": "downloading packages",
         "Unpacking": "installing packages",
         "Setting up": "configuring packages",
         "Successfully built": "the image is ready",
     }
+
     # The classic builder needs no plug-in, and with the host's network no bridge is needed.
     options = ["--network", "host", "--force-rm", *docker.share_of_cpu(), *options]
     run_step(
@@ -57,10 +68,11 @@ def run_step(
     environment: Mapping[str, str] | None = None,
     stdin: bytes = b"",
 ) -> None:
-    """Run a command of the build. Its output goes to the log.
+    """Run one command of an image build, and append its output to the build log.
 
-    Each phase, recognised by the beginnings of its lines, is reported once. Raises BuildError with the last error in
-    the output, or else its last line.
+    `phases` maps the prefix of an output line to a progress message, which is reported when the first such line
+    appears. If the command fails, BuildError is raised with the last error message in the output, or else with its last
+    line.
     """
     awaited = dict(phases)
     last = last_error = ""
@@ -68,6 +80,7 @@ def run_step(
         log.write(f"$ {' '.join(command)}\n".encode())
         source.write(stdin)
         source.seek(0)
+
         with subprocess.Popen(
             command, env=environment, stdin=source, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
         ) as process:
@@ -79,8 +92,10 @@ def run_step(
                     last = line
                 if line.startswith(ERROR_LINES):
                     last_error = line
+
                 for start in [start for start in awaited if line.startswith(start)]:
                     progress(awaited.pop(start))
+
     if process.returncode:
         raise BuildError(
             f"the lab's image could not be built: {last_error or last}",
@@ -94,7 +109,10 @@ def has_image(docker: DockerEngine, tag: str) -> bool:
 
 
 def remove_outdated(docker: DockerEngine, repository: str, current: set[str]) -> None:
-    """Removes our images of earlier recipes; those that a lab still uses stay until the next build."""
+    """Delete the images in `repository` whose tags are not in `current`.
+
+    Docker refuses to delete an image that a lab still uses. The next build tries again.
+    """
     for tag in docker.run("images", "--format", "{{.Repository}}:{{.Tag}}", repository).splitlines():
         if tag not in current:
             with suppress(DockerError):
@@ -102,10 +120,12 @@ def remove_outdated(docker: DockerEngine, repository: str, current: set[str]) ->
 
 
 def lab_file(name: str) -> bytes:
+    """Return the content of a file in this package's `files` folder."""
     return resources.files("mesosctl.lab").joinpath("files", name).read_bytes()
 
 
 def recipe_hash(*parts: str | bytes) -> str:
+    """Return a short hash of the inputs of an image, for use in its tag."""
     digest = hashlib.sha256()
     for part in parts:
         data = part.encode() if isinstance(part, str) else part
@@ -114,4 +134,5 @@ def recipe_hash(*parts: str | bytes) -> str:
 
 
 def local_certificates() -> list[Path]:
+    """Return the CA certificates that an administrator has added to this machine."""
     return sorted(LOCAL_CERTIFICATES.glob("**/*.crt"))

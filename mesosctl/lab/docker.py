@@ -1,7 +1,8 @@
-"""The Docker engine of the labs: a running one, or else our own for as long as there are labs.
+"""Finds or starts the Docker engine for labs, which are throw-away hosts that run as containers on this machine.
 
-Our own engine keeps its data, socket and process id apart from any other, and is stopped with the last lab.
-`DockerEngine` runs the command line client of an engine.
+If the machine already runs an engine, labs use it. Otherwise mesosctl starts a private `dockerd`, called "our own
+engine" here, and stops it when the last lab is removed. That engine has its own data directory, socket and PID file.
+`DockerEngine` runs the `docker` command against either engine.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from mesosctl.support.polling import wait_until
 
 
 class DockerError(MesosctlError):
-    """A docker command failed. Has the last line of its output."""
+    """A docker command failed. The message is the last line of its error output."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,13 +34,13 @@ class DockerEngine:
     socket: str | None = None
 
     def command(self, *arguments: str) -> list[str]:
-        """The full command line of `docker ARGUMENTS…` for this engine."""
+        """Return the full command line of `docker ARGUMENTS…` for this engine."""
         return ["docker", *(["--host", self.socket] if self.socket else []), *arguments]
 
     def run(self, *arguments: str, stdin: bytes | None = None, timeout: float = 120) -> str:
-        """Run a docker command; its standard output without the last newline. Raises DockerError.
+        """Run a docker command, and return its standard output without trailing newlines.
 
-        `timeout` is in seconds.
+        Raises DockerError if it fails, or takes longer than `timeout` seconds.
         """
         try:
             done = subprocess.run(self.command(*arguments), input=stdin, capture_output=True, timeout=timeout)
@@ -49,37 +50,39 @@ class DockerEngine:
                 where=f"docker {arguments[0]}",
                 fix="check whether the Docker engine still works: docker info",
             ) from error
+
         if done.returncode:
             lines = done.stderr.decode(errors="replace").strip().splitlines()
             raise DockerError(lines[-1] if lines else "failed", where=f"docker {arguments[0]}")
         return done.stdout.decode(errors="replace").rstrip("\n")
 
     def share_of_cpu(self) -> list[str]:
-        """Options with which a container gets as much CPU time as two processes of this machine.
+        """Return the docker options that give a container as much CPU time as two ordinary processes get.
 
-        Docker's own control group gets as much as one process does, for all containers together: on a busy machine a
-        lab stands still. systemd has the machine's processes in groups, too, and Docker's driver for it takes no `/`.
+        By default all containers share Docker's control group, which gets only as much CPU time as one process. A lab
+        would then stall on a busy machine. No options are returned for Docker's systemd driver: systemd puts the
+        machine's other processes into groups too, and that driver does not accept `/` as the parent group.
         """
         if self.run("info", "--format", "{{.CgroupDriver}}") != "cgroupfs":
             return []
         return ["--cgroup-parent=/", f"--cpu-shares={2 * PROCESS_SHARES}"]
 
     def answers(self) -> bool:
-        """Whether the engine responds."""
+        """Return whether the engine answers `docker info`."""
         done = subprocess.run(self.command("info"), capture_output=True)
         return done.returncode == 0
 
     def exec(
         self, container: str, argv: Sequence[str], *, stdin: bytes | None = None, timeout: float = 600
     ) -> subprocess.CompletedProcess[bytes]:
-        """Run a program as root in a running container; the completed process, whatever its exit status."""
+        """Run a program as root in a running container, and return the completed process even if it failed."""
         options = ["--interactive"] if stdin is not None else []
         command = self.command("exec", *options, container, *argv)
         return subprocess.run(command, input=stdin, capture_output=True, timeout=timeout)
 
 
 def archive(files: Mapping[str, bytes]) -> bytes:
-    """A tar archive of files by their paths, as `docker cp` and `docker build` take it."""
+    """Return a tar archive for `docker cp` or `docker build`. `files` maps each path to the file's content."""
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w") as tar:
         for path, content in files.items():
@@ -98,13 +101,13 @@ OWN = DockerEngine(f"unix://{SOCKET}")
 
 INSTALL = "apt-get install docker.io mmdebstrap debian-archive-keyring"
 PROCESS_SHARES = 1024
-"""CPU shares of a process outside of all control groups."""
+"""The CPU shares of a process that is outside all control groups."""
 START_TIMEOUT = 60.0
-"""Seconds for our own engine to answer, and to stop."""
+"""How many seconds to wait for our own engine to start or to stop."""
 
 
 def require_root_and_docker() -> None:
-    """Raises RefusedError."""
+    """Raise RefusedError unless this process runs as root and the `docker` command is installed."""
     if os.geteuid() != 0:
         raise RefusedError("a lab needs root", fix="run it with sudo")
     if not shutil.which("docker"):
@@ -112,10 +115,10 @@ def require_root_and_docker() -> None:
 
 
 def running_engine() -> DockerEngine | None:
-    """The engine that the labs use, or None if there is none yet.
+    """Return the engine that the labs use, or None if no engine is running yet.
 
-    That is our own while it has labs, restarted if the machine was rebooted; otherwise the one that runs. Raises
-    RefusedError if this machine cannot host a lab at all.
+    Our own engine is preferred. If it is stopped but still has labs, as after a reboot, it is started again. Otherwise
+    the machine's default engine is used. Raises RefusedError if this machine cannot host a lab at all.
     """
     require_root_and_docker()
     if SOCKET.exists() and OWN.answers():
@@ -127,34 +130,40 @@ def running_engine() -> DockerEngine | None:
 
 
 def engine(progress: Progress) -> DockerEngine:
-    """The running engine, or a new one of our own. Raises RefusedError if neither is possible."""
+    """Return the running engine, or start our own. Raises RefusedError if neither is possible."""
     return running_engine() or _start(progress)
 
 
 def stop_own_engine() -> None:
-    """Stop our own engine and wait for its end. Its images stay for the next lab."""
+    """Stop our own engine, and wait until it has exited. Its images are kept for the next lab."""
     os.kill(int(PID_FILE.read_text()), signal.SIGTERM)
     wait_until(lambda: not PID_FILE.exists(), timeout=START_TIMEOUT, interval=0.1)
 
 
 def _has_labs() -> bool:
-    """Whether our own engine is stopped but still has containers."""
+    """Return whether our own engine has containers in its data directory. This also works while it is stopped."""
     containers = DATA / "containers"
     return containers.is_dir() and any(containers.iterdir())
 
 
 def _start(progress: Progress) -> DockerEngine:
+    """Start our own engine in the background, and return it once it responds.
+
+    Raises RefusedError if dockerd or control groups are missing, or if dockerd exits or does not respond in time.
+    """
     dockerd = shutil.which("dockerd")
     if not dockerd:
         raise RefusedError("a lab needs a Docker engine, and dockerd is not installed", fix=INSTALL)
     if not Path("/sys/fs/cgroup").is_dir() or not any(Path("/sys/fs/cgroup").iterdir()):
         raise RefusedError("a Docker engine needs control groups, and none are mounted at /sys/fs/cgroup")
+
     progress("starting a Docker engine for the lab")
     for folder in (DATA, RUN):
         folder.mkdir(parents=True, exist_ok=True)
     if not _has_labs():
         # dockerd 20.10 panics if it was killed while it created or removed a network
         shutil.rmtree(DATA / "network", ignore_errors=True)
+
     log = MACHINE_STATE / "dockerd.log"
     command = [
         dockerd,
@@ -168,15 +177,18 @@ def _start(progress: Progress) -> DockerEngine:
         process = subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
         )
+
     deadline = time.monotonic() + START_TIMEOUT
     try:
         while process.poll() is None and time.monotonic() < deadline:
             if SOCKET.exists() and OWN.answers():
                 return OWN
             time.sleep(0.2)
-    except BaseException:  # Ctrl-C does not reach it
+    # dockerd runs in its own session, so Ctrl-C does not reach it.
+    except BaseException:
         process.terminate()
         raise
+
     process.terminate()
     lines = log.read_text(errors="replace").strip().splitlines()
     raise RefusedError(

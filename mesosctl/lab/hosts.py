@@ -1,6 +1,8 @@
-"""A lab and what can be done to its hosts: run programs, cut and restore power, cut and restore the network.
+"""The `Lab` class, which runs programs on a lab's hosts and simulates power and network failures.
 
-Nothing is printed or cached: every call asks the Docker engine again.
+A lab is a group of throw-away hosts that run as Docker containers on this machine. `lifecycle.py` creates and finds
+labs. A "cut" is a firewall rule that blocks the traffic between two of the hosts. Nothing here prints or caches
+anything: every call asks the Docker engine again.
 """
 
 from __future__ import annotations
@@ -21,9 +23,12 @@ from mesosctl.lab.state import LabState
 from mesosctl.support.atomic_files import write_atomically
 
 START_TIMEOUT = 300.0
-"""Seconds until a host must answer over SSH; 5 is usual."""
+"""How many seconds a host may take until it answers over SSH. It usually takes 5."""
 CUTS = "/etc/mesosctl-lab/cuts"
-"""Addresses that a host drops all traffic from; the host's own `lab-cuts` reads it, also at boot."""
+"""The file on each host that lists the addresses whose traffic the host drops.
+
+The host's `lab-cuts` script applies it, also at boot.
+"""
 
 
 class LabError(MesosctlError):
@@ -36,29 +41,31 @@ class LabHost:
     address: str
     container: str
     running: bool
-    """As of the look-up."""
+    """Whether the container was running when the lab was looked up."""
 
 
 @dataclass(frozen=True, slots=True)
 class Lab:
-    """A lab, as of the look-up."""
+    """A lab, with its hosts as they were when it was looked up."""
 
     name: str
     image: str
-    """`plain` or `baked`."""
+    """`plain` for a minimal server, or `baked` for one with the cluster's packages preinstalled."""
     hosts: tuple[LabHost, ...]
     docker: DockerEngine
     state: LabState
     release: str = Release.BOOKWORM
-    """Debian release of its hosts, or the name of the user's image that they were made from."""
+    """The Debian release of the hosts, or the name of the user's image that they were made from."""
 
     @property
     def key(self) -> Path:
-        """The private key that every host accepts for root, ops (sudo without password) and opw (sudo with)."""
+        """The private key that every host accepts for root, `ops` (passwordless sudo) and `opw` (sudo with
+        password).
+        """
         return self.state.key
 
     def copy_inventory(self, path: Path) -> None:
-        """Write the lab's inventory to a file of the user's. Raises MesosctlError."""
+        """Write a copy of the lab's inventory to `path`. Raises MesosctlError."""
         try:
             write_atomically(path, self.inventory_text())
         except OSError as error:
@@ -69,7 +76,7 @@ class Lab:
             ) from error
 
     def inventory_text(self) -> str:
-        """The inventory that `up` wrote. Raises LabError if `up` failed before that."""
+        """Return the text of the inventory that `up` wrote. Raises LabError if `up` failed before writing it."""
         try:
             return self.state.inventory.read_text()
         except FileNotFoundError as error:
@@ -80,7 +87,7 @@ class Lab:
             ) from error
 
     def host(self, name: str) -> LabHost:
-        """The host of that name. Raises UsageError."""
+        """Return the host with this name. Raises UsageError if there is none."""
         for host in self.hosts:
             if host.name == name:
                 return host
@@ -94,17 +101,21 @@ class Lab:
         return self.docker.exec(self.host(host).container, argv, stdin=stdin, timeout=timeout)
 
     def stop(self, *names: str) -> None:
-        """Kill all processes of hosts, whose connections are closed. One that is off stays off."""
+        """Kill all processes of the named hosts, which closes their connections. A host that is already off is
+        skipped.
+        """
         each([self.host(name) for name in names], lambda host: self._if_running("kill", host))
 
     def cut_power(self, *names: str) -> None:
-        """Stop hosts as a power cut does: the others notice nothing but silence."""
+        """Stop hosts as a power cut would. Their outgoing packets are dropped first, so other hosts only see
+        silence.
+        """
         mute = ("iptables", "--table", "raw", "--insert", "OUTPUT", "--jump", "DROP")
         each([self.host(name) for name in names], lambda host: self._if_running("exec", host, *mute))
         self.stop(*names)
 
     def start(self, *names: str) -> None:
-        """Switch hosts on and wait until they answer over SSH. Addresses and cuts are as before.
+        """Switch hosts on, and wait until they answer over SSH. They keep their addresses and network cuts.
 
         Raises LabError for a host that does not answer within START_TIMEOUT.
         """
@@ -113,10 +124,14 @@ class Lab:
         each(hosts, lambda host: wait_for_ssh(self.docker, host))
 
     def partition(self, left: Iterable[str], right: Iterable[str]) -> None:
-        """Cut all traffic between every host of `left` and every host of `right`, until `heal`. More cuts add up."""
+        """Block all traffic between the hosts in `left` and those in `right`, until `heal` is called.
+
+        Earlier cuts stay in place.
+        """
         near, far = {self.host(name) for name in left}, {self.host(name) for name in right}
         if both := near & far:
             raise UsageError(f"{min(host.name for host in both)} is on both sides of the partition")
+
         cuts = self.cuts()
         for host in near:
             cuts[host.name] = sorted({*cuts.get(host.name, ()), *(other.name for other in far)})
@@ -125,16 +140,18 @@ class Lab:
         self._apply(near | far, cuts)
 
     def heal(self) -> None:
-        """Remove all cuts of the lab."""
+        """Remove all network cuts, so that all hosts reach each other again."""
         self._apply(self.hosts, {})
 
     def cuts(self) -> dict[str, list[str]]:
-        """The names of the hosts that each host is cut from."""
+        """Return, for each host's name, the names of the hosts that it is cut off from."""
         cuts: dict[str, list[str]] = json.loads(self.state.cuts.read_text()) if self.state.cuts.exists() else {}
         return cuts
 
     def _apply(self, hosts: Iterable[LabHost], cuts: dict[str, list[str]]) -> None:
-        """Make these the cuts of these hosts; a host that is off has them when it boots."""
+        """Store `cuts` as the lab's network cuts, and apply them on `hosts`. A host that is off applies them at
+        boot.
+        """
         self.state.write(self.state.cuts, json.dumps(cuts))
 
         def apply(host: LabHost) -> None:
@@ -146,6 +163,7 @@ class Lab:
         each(hosts, apply)
 
     def _if_running(self, command: str, host: LabHost, *arguments: str) -> None:
+        """Run `docker COMMAND CONTAINER ARGUMENTS…`, and ignore the error that the host's container is not running."""
         try:
             self.docker.run(command, host.container, *arguments)
         except DockerError as error:
@@ -153,7 +171,7 @@ class Lab:
                 raise
 
     def ssh_command(self, host: str, *command: str, user: str = "root") -> list[str]:
-        """The OpenSSH command line that logs in to a host, and accepts only its known key."""
+        """Return the OpenSSH command line that logs in to a host and accepts only its known host key."""
         options = {
             "IdentityFile": self.key,
             "IdentitiesOnly": "yes",
@@ -165,14 +183,18 @@ class Lab:
 
 
 def each(hosts: Iterable[LabHost], action: Callable[[LabHost], object]) -> None:
-    """Do something to all hosts at once. Raises the first error after all are done."""
+    """Call `action` for all hosts in parallel. If any call fails, raise the first error once all have finished."""
     with ThreadPoolExecutor(max_workers=16) as pool:
         for future in [pool.submit(action, host) for host in hosts]:
             future.result()
 
 
 def wait_for_ssh(docker: DockerEngine, host: LabHost) -> None:
-    """Wait until all users can log in to a host. Raises LabError with the place of its log."""
+    """Wait until all users can log in to a host over SSH.
+
+    Raises LabError if the host stops or takes too long. The error shows the end of its console, or where to find its
+    log.
+    """
     deadline = time.monotonic() + START_TIMEOUT
     while not _has_ssh(host.address):
         running = docker.run("inspect", "--format", "{{.State.Running}}", host.container) == "true"
@@ -195,6 +217,7 @@ def wait_for_ssh(docker: DockerEngine, host: LabHost) -> None:
 
 
 def _has_ssh(address: str) -> bool:
+    """Return whether an SSH server sends its greeting on port 22 of this address."""
     try:
         with socket.create_connection((address, 22), timeout=10) as connection:
             return connection.recv(4) == b"SSH-"

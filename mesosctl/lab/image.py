@@ -1,9 +1,12 @@
-"""Builds the two images of each Debian release that lab hosts start from, and one of nginx to run on them; each is kept
-until its recipe changes.
+"""Builds the Docker images for labs, which are throw-away hosts that run as containers on this machine.
 
-`plain` is a minimal Debian server, made with mmdebstrap. `baked` is plain with the packages that a bootstrap installs
-already in it, so that a bootstrap of five hosts takes seconds. nginx is Debian's, and little else: it stands for the
-image that a registry would have. A tag is the hash of all inputs.
+There are two host images for each Debian release, and one image for apps:
+
+- `plain` is a minimal Debian server, made with mmdebstrap.
+- `baked` is `plain` plus the packages that `mesosctl bootstrap` installs, so that five hosts are set up in seconds.
+- The nginx image holds Debian's nginx and little else. It replaces the image that a registry would provide.
+
+Each tag contains the hash of all inputs (the "recipe"), so an image is rebuilt only when its recipe changes.
 """
 
 from __future__ import annotations
@@ -66,11 +69,16 @@ BAKED_PACKAGES = [
     "unbound",
 ]
 UNUSED_UNITS = ["haproxy.service", "unbound.service", "unbound-resolvconf.service"]
-"""The packages enable them, but mesosctl runs these programs in units of its own."""
+"""The units that the baked image disables. Their packages enable them, but mesosctl runs these programs in its own
+units.
+"""
 ALSO_BAKED = {Release.TRIXIE: ["docker-cli"]}
-"""Packages that only some releases have."""
+"""Additional packages for the baked image, which exist only in some releases."""
 MERGED_USR = Path("/usr/share/mmdebstrap/hooks/maybe-merged-usr")
-"""Lays out /usr as Debian's installer does. Without it apt takes the package that converts an old layout, and perl."""
+"""An mmdebstrap hook that lays out /usr as Debian's installer does.
+
+Without it, apt would install the package that converts the old layout, and perl with it.
+"""
 
 
 class ImageKind(StrEnum):
@@ -79,41 +87,44 @@ class ImageKind(StrEnum):
 
 
 def ensure(docker: DockerEngine, kind: ImageKind, progress: Progress, release: Release = Release.BOOKWORM) -> str:
-    """The name of the image of that kind and release, built first if it is missing or outdated.
+    """Return the name of the host image of this kind and release, and build it first if it is missing or outdated.
 
-    The caller holds the lock `labs`, so that two builds do not collide. Raises BuildError, DockerError, and
+    The caller must hold the lock `labs`, so that two builds do not collide. Raises BuildError or DockerError, and
     RefusedError if mmdebstrap is missing.
     """
     source = package_source(release=release)
     names = tags(source)
     if has_image(docker, names[kind]):
         return names[kind]
+
     BUILD_LOG.unlink(missing_ok=True)
     if not has_image(docker, names[ImageKind.PLAIN]):
         _build_plain(docker, names[ImageKind.PLAIN], source, progress)
     if kind is ImageKind.BAKED:
         _build_baked(docker, names, source, progress)
+
     current = {tag for release in Release for tag in tags(replace(source, release=release)).values()}
     remove_outdated(docker, REPOSITORY, current)
     return names[kind]
 
 
 def tags(source: PackageSource) -> dict[ImageKind, str]:
-    """The names of the images that the present recipe makes from a package source."""
+    """Return the names of the plain and the baked image that the current recipe builds from a package source."""
     plain = f"{REPOSITORY}:plain-{_plain_recipe(source)}"
     baked = f"{REPOSITORY}:baked-{recipe_hash(plain, _dockerfile(plain, source.release))}"
     return {ImageKind.PLAIN: plain, ImageKind.BAKED: baked}
 
 
 def ensure_nginx(docker: DockerEngine, progress: Progress) -> str:
-    """The name of the nginx image, built first if it is missing. The caller holds the lock `labs`.
+    """Return the name of the nginx image, and build it first if it is missing.
 
-    Raises BuildError, DockerError, and RefusedError if mmdebstrap is missing.
+    The caller must hold the lock `labs`. Raises BuildError or DockerError, and RefusedError if mmdebstrap is missing.
     """
     source = package_source()
     plain = tags(source)[ImageKind.PLAIN]
     recipe = lab_file("nginx.dockerfile").decode().replace("PLAIN", plain)
     tag = f"{NGINX}:{recipe_hash(recipe)}"
+
     if not has_image(docker, tag):
         if not has_image(docker, plain):
             _build_plain(docker, plain, source, progress)
@@ -144,9 +155,11 @@ def _dockerfile(plain: str, release: Release) -> str:
 
 
 def _build_plain(docker: DockerEngine, tag: str, source: PackageSource, progress: Progress) -> None:
+    """Build the plain image: create a Debian root file system, set it up as a lab host, and import it into Docker."""
     mmdebstrap = shutil.which("mmdebstrap")
     if not mmdebstrap:
         raise RefusedError("building the lab's image needs mmdebstrap", fix=INSTALL)
+
     progress(f"building the plain image of {source.release} (once; takes a minute or two)")
     for leftover in MACHINE_STATE.glob("build-*"):
         discard(leftover)
@@ -155,6 +168,7 @@ def _build_plain(docker: DockerEngine, tag: str, source: PackageSource, progress
         root, archive = folder / "root", folder / "root.tar"
         settings = folder / "apt.conf"
         settings.write_text(source.settings)
+
         phases = {
             "I: downloading": "downloading packages",
             "I: extracting": "unpacking the base system",
@@ -164,11 +178,14 @@ def _build_plain(docker: DockerEngine, tag: str, source: PackageSource, progress
         command += [f"--hook-dir={MERGED_USR}"]
         command += [f"--include={','.join(SERVER_PACKAGES)}", source.release, str(root), "-"]
         run_step(command, phases=phases, progress=progress, stdin=source.sources_list.encode())
-        (root / "etc/apt/apt.conf.d/99mmdebstrap").unlink(missing_ok=True)  # the settings have a file of their own
+        # Remove mmdebstrap's copy of the apt settings. `_place_files` writes them to their own file.
+        (root / "etc/apt/apt.conf.d/99mmdebstrap").unlink(missing_ok=True)
+
         progress("making it a lab host")
         _place_files(root, source)
         run_step(["chroot", str(root), "sh", "/setup.sh"])
         (root / "setup.sh").unlink()
+
         progress("importing the image")
         run_step(["tar", "--create", "--numeric-owner", "--directory", str(root), "--file", str(archive), "."])
         run_step(docker.command("import", "--change", 'CMD ["/usr/local/sbin/lab-init"]', str(archive), tag))
@@ -177,7 +194,9 @@ def _build_plain(docker: DockerEngine, tag: str, source: PackageSource, progress
 
 
 def discard(folder: Path) -> None:
-    """Remove the folder of a build. A killed build leaves mounted file systems in it, for example /proc."""
+    """Delete the folder of a build. File systems that a killed build left mounted in it, such as /proc, are
+    unmounted.
+    """
     mounts = [line.split()[4] for line in Path("/proc/self/mountinfo").read_text().splitlines()]
     for mount in reversed(mounts):
         if Path(mount).is_relative_to(folder):
@@ -186,7 +205,9 @@ def discard(folder: Path) -> None:
 
 
 def _place_files(root: Path, source: PackageSource) -> None:
-    """Write the files into the new root file system that setup.sh does not create itself."""
+    """Write the lab's scripts, the apt configuration and this machine's CA certificates into the new root file
+    system.
+    """
     files = {
         "setup.sh": lab_file("setup.sh"),
         "usr/local/sbin/lab-init": lab_file("init.sh"),

@@ -1,4 +1,7 @@
-"""The inventory of a lab: which roles its hosts have, and the YAML that every other command reads."""
+"""Generates the inventory of a lab, which is a group of throw-away hosts that run as containers on this machine.
+
+The inventory is the YAML file that tells all other mesosctl commands which hosts exist and which roles they have.
+"""
 
 from __future__ import annotations
 
@@ -11,10 +14,11 @@ SERVERS = (Role.ZOOKEEPER, Role.MASTER, Role.MARATHON)
 
 
 def roles(count: int) -> list[tuple[Role, ...]]:
-    """The roles of `count` hosts, in order.
+    """Return the roles of each of `count` hosts, in order.
 
-    Three servers if there are at least three hosts, otherwise one; the others are agents. If no hosts are left for
-    agents, the servers are agents too, so that every lab can run something.
+    The first three hosts are servers (ZooKeeper, master and Marathon), or only the first one if there are fewer than
+    three. The others are agents. If no host is left to be an agent, the servers are agents too, so that every lab can
+    run apps.
     """
     servers = 3 if count >= 3 else 1
     if count == servers:
@@ -23,10 +27,10 @@ def roles(count: int) -> list[tuple[Role, ...]]:
 
 
 def inventory_text(name: str, addresses: Mapping[str, str], host_keys: Mapping[str, Sequence[str]], key: Path) -> str:
-    """The inventory of a lab.
+    """Return the YAML text of a lab's inventory.
 
-    `addresses` maps the hosts' names to their addresses, `host_keys` to their public host keys (`ssh-ed25519 AAAA…`);
-    `key` is the private key that root logs in with.
+    `addresses` maps each host's name to its address, and `host_keys` maps it to its public host keys (`ssh-ed25519
+    AAAA…`). `key` is the private key for logging in as root.
     """
     lines = [
         f"# Inventory of the lab {name}, written by `mesosctl lab up`.",
@@ -37,6 +41,7 @@ def inventory_text(name: str, addresses: Mapping[str, str], host_keys: Mapping[s
         f'  key: "{key}"',
         "hosts:",
     ]
+
     for number, (host, host_roles) in enumerate(zip(addresses, roles(len(addresses)), strict=True), start=1):
         lines += [
             f"  {host}:",

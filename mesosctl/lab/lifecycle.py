@@ -1,7 +1,8 @@
-"""Creates, finds and removes labs.
+"""Creates, finds and removes labs, which are groups of throw-away hosts that run as containers on this machine.
 
-A lab's containers, volumes and network have the label `mesosctl.lab=NAME`. A lab is found by it, also after a crash
-half-way, and only what has it is ever removed. Nothing here prints; `progress` is called with each step.
+A lab's containers, volumes and network carry the Docker label `mesosctl.lab=NAME`. Labs are found by this label, even
+if a crash left them half built, and nothing without the label is ever removed. Nothing here prints: each step is
+reported to the `progress` callback.
 """
 
 from __future__ import annotations
@@ -32,9 +33,9 @@ LABEL = "mesosctl.lab"
 NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,19}")
 MAX_HOSTS = 100
 FIRST_ADDRESS = 11
-"""Last part of h1's address. Lower addresses are left to the engine and to tests."""
+"""The last byte of the first host's address. Lower addresses are reserved for the Docker engine and for tests."""
 NETWORKS = ipaddress.IPv4Network("172.30.0.0/16")
-"""Each lab gets a free /24 of it."""
+"""The address range from which each lab gets a free /24 subnet."""
 INSTALLERS_HOSTS_FILE = """\
 127.0.0.1\tlocalhost
 127.0.1.1\t{name}
@@ -47,13 +48,13 @@ ff02::2\tip6-allrouters
 
 
 def labs() -> list[Lab]:
-    """All labs on this machine, complete or not. Raises RefusedError if it cannot run labs."""
+    """Return all labs on this machine, including incomplete ones. Raises RefusedError if it cannot run labs."""
     docker = running_engine()
     return [_lab(docker, name) for name in _names(docker)] if docker else []
 
 
 def find(name: str) -> Lab:
-    """The lab of that name. Raises UsageError if there is none, RefusedError if this machine cannot run labs."""
+    """Return the lab with this name. Raises UsageError if there is none, and RefusedError if labs cannot run here."""
     docker = running_engine()
     names = _names(docker) if docker else []
     if not docker or name not in names:
@@ -69,12 +70,14 @@ def up(
     progress: Progress = lambda text: None,
     release: Release | UserImage = Release.BOOKWORM,
 ) -> Lab:
-    """Create a lab and wait until all its hosts answer over SSH, or return the lab of that name if it runs completely.
+    """Create a lab, wait until all its hosts answer over SSH, and return it.
 
-    Hosts that are made from a user's image are always plain.
+    If a lab with this name and these parameters is already running, it is returned instead. When `release` is a user's
+    own image, `image` is ignored and the hosts are plain, without preinstalled packages.
 
-    Raises RefusedError (this machine cannot host a lab; the lab exists in another shape), UsageError, BuildError,
-    LabError (a host does not come up), DockerError.
+    Raises RefusedError if this machine cannot host the lab, or if an existing lab of this name differs, is incomplete
+    or has stopped hosts. Raises LabError if a host does not come up. May also raise UsageError, BuildError or
+    DockerError.
     """
     if not NAME.fullmatch(name):
         raise UsageError(
@@ -93,18 +96,24 @@ def up(
         try:
             return _create(docker, name, hosts, image, progress, release)
         except BaseException:
+            # Do not leave the private Docker engine running without any lab.
             if docker == OWN and not _names(docker):
                 stop_own_engine()
             raise
 
 
 def down(name: str) -> bool:
-    """Remove a lab, complete or not. Returns whether there was one. Our own engine is stopped with the last lab."""
-    if not running_engine():  # also refuses a machine that cannot run labs, before the lock needs root
+    """Remove a lab, even an incomplete one, and return whether it existed.
+
+    If mesosctl started a private Docker engine for labs, that engine is stopped with the last lab.
+    """
+    # This also refuses a machine that cannot run labs. It comes before the lock, which only root can take.
+    if not running_engine():
         lab_state(name).remove()
         return False
-    # Another lab may stop the engine until we hold the lock, and one that is stopped while it removes a network does
-    # not start again.
+
+    # Look the engine up again under the lock, because the removal of another lab may have stopped it meanwhile. The
+    # lock also prevents the engine from being stopped while it removes a network, after which it would not start.
     with locked("labs", lambda: None):
         docker = running_engine()
         exists = docker is not None and name in _names(docker)
@@ -118,6 +127,7 @@ def down(name: str) -> bool:
                 docker.run("network", "rm", *networks)
             if docker == OWN and not _names(docker):
                 stop_own_engine()
+
     lab_state(name).remove()
     return exists
 
@@ -125,6 +135,10 @@ def down(name: str) -> bool:
 def _create(
     docker: DockerEngine, name: str, count: int, kind: ImageKind, progress: Progress, release: Release | UserImage
 ) -> Lab:
+    """Create a new lab: its image, network and containers, and then its known_hosts file and its inventory.
+
+    Raises RefusedError if the kernel's inotify limit does not allow `count` more hosts.
+    """
     others = len(docker.run("ps", "--quiet", "--filter", f"label={LABEL}").splitlines())
     if others + count > host_limit():
         raise RefusedError(
@@ -170,10 +184,13 @@ def _create(
 def _run_host(
     docker: DockerEngine, lab: str, host: LabHost, of_lab: Mapping[str, str], tag: str, public_key: str
 ) -> None:
-    """Start the container of a host, with all available capabilities, its own control groups, and a volume for its
-    Docker."""
+    """Create and start the container of a host.
+
+    It gets all available capabilities, its own control groups, and a volume for the Docker engine that runs inside it.
+    """
     labels = {**of_lab, f"{LABEL}.host": host.name, f"{LABEL}.address": host.address}
     volume = f"type=volume,source={host.container},target=/var/lib/docker,volume-label={LABEL}={lab}"
+
     docker.run(
         "run",
         "--detach",
@@ -202,14 +219,17 @@ def _run_host(
 
 
 def _write_hosts_file(docker: DockerEngine, host: LabHost) -> None:
-    """Docker resolves a host's name to its address in the network, which hides mistakes that show on real machines."""
+    """Replace the /etc/hosts that Docker wrote with the one that a Debian or Ubuntu installer would write.
+
+    Docker's file resolves the host's own name to its network address, which hides mistakes that occur on real machines.
+    """
     content = INSTALLERS_HOSTS_FILE.format(name=host.name)
     script = "cat >/etc/hosts && chmod 0644 /etc/hosts"
     docker.run("exec", "--interactive", host.container, "sh", "-c", script, stdin=content.encode())
 
 
 def _existing(lab: Lab, count: int, kind: ImageKind, release: str) -> Lab:
-    """The existing lab, if it has the requested shape and runs completely. Raises RefusedError."""
+    """Return an existing lab if it is complete, matches the request and all its hosts run. Else raise RefusedError."""
     remove = f"remove it with: mesosctl lab down --name {lab.name}"
     if not lab.state.inventory.exists():
         raise RefusedError(f"the lab {lab.name} was started but not finished", fix=remove)
@@ -223,6 +243,7 @@ def _existing(lab: Lab, count: int, kind: ImageKind, release: str) -> Lab:
 
 
 def _lab(docker: DockerEngine, name: str) -> Lab:
+    """Return the lab with this name, as the labels and states of its containers describe it."""
     form = "\t".join(
         [
             "{{.Names}}",
@@ -231,12 +252,15 @@ def _lab(docker: DockerEngine, name: str) -> Lab:
         ]
     )
     rows = docker.run("ps", "--all", "--filter", f"label={LABEL}={name}", "--format", form).splitlines()
+
     hosts, images, releases = [], [], []
     for container, status, host, address, image, release in (row.split("\t") for row in rows):
         hosts.append(LabHost(name=host, address=address, container=container, running=status == "running"))
         images.append(image)
-        releases.append(release or Release.BOOKWORM)  # labs of earlier releases do not have this label
+        # Labs from earlier releases of mesosctl do not have the release label.
+        releases.append(release or Release.BOOKWORM)
     hosts.sort(key=lambda host: int(host.name[1:]))
+
     return Lab(
         name=name,
         image=next(iter(images), ""),
@@ -248,7 +272,7 @@ def _lab(docker: DockerEngine, name: str) -> Lab:
 
 
 def _names(docker: DockerEngine) -> list[str]:
-    """The names of all labs, including those of which only parts are left."""
+    """Return the names of all labs, including those of which only a volume or a network is left."""
     names: set[str] = set()
     for command in (["ps", "--all"], ["volume", "ls"], ["network", "ls"]):
         form = f'{{{{.Label "{LABEL}"}}}}'

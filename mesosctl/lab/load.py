@@ -1,4 +1,8 @@
-"""Copies images to the Docker engines of a lab's hosts, which reach no registry."""
+"""Copies Docker images from this machine to the hosts of a lab, for `mesosctl lab load`.
+
+A lab's hosts are containers on this machine, and each runs its own Docker engine. They cannot reach a registry, so they
+get their images this way.
+"""
 
 from __future__ import annotations
 
@@ -12,20 +16,21 @@ from mesosctl.lab.image import ensure_nginx
 from mesosctl.lab.state import Progress, locked
 
 NGINX = "nginx"
-"""The image of the guide's app. If this machine has none of that name, it is made of Debian's nginx."""
+"""The image of the example app in the guide. If this machine has no such image, one is built from Debian's nginx."""
 
 
 def load(lab: Lab, image: str, names: Sequence[str] = (), progress: Progress = lambda text: None) -> list[LabHost]:
-    """Load an image of this machine's engine into those of the named hosts, or of all hosts with a running engine.
+    """Copy an image from this machine's Docker engine to the named hosts, or else to all hosts that run an engine.
 
-    Returns the hosts that now have it. Raises UsageError for an unknown image or host, LabError if no host has an
-    engine, DockerError.
+    Returns the hosts that now have the image. Raises UsageError for an unknown image or host, LabError if no host runs
+    an engine, and DockerError if copying fails.
     """
     hosts = [lab.host(name) for name in names] or [host for host in lab.hosts if _has_engine(lab, host)]
     if not hosts:
         raise LabError(
             "no host runs a Docker engine", where=f"lab {lab.name}", fix="bootstrap the lab first, or specify the hosts"
         )
+
     source = _source(lab.docker, image, progress)
     progress(f"loading {image} on {', '.join(host.name for host in hosts)}")
     each(hosts, lambda host: _load(lab, source, image, host))
@@ -37,7 +42,7 @@ def _has_engine(lab: Lab, host: LabHost) -> bool:
 
 
 def _source(docker: DockerEngine, image: str, progress: Progress) -> str:
-    """The name that the image has on this machine."""
+    """Return the name of the local image to copy. A missing `nginx` is built; any other missing image is an error."""
     if docker.run("images", "--quiet", image):
         return image
     if image != NGINX:
@@ -49,7 +54,10 @@ def _source(docker: DockerEngine, image: str, progress: Progress) -> str:
 
 
 def _load(lab: Lab, source: str, image: str, host: LabHost) -> None:
-    """Through a pipe: an image may be large."""
+    """Copy the local image `source` to a host, and name it `image` there.
+
+    `docker save` is piped into `docker load`, because an image may be too large to hold in memory.
+    """
     receive = lab.docker.command("exec", "--interactive", host.container, "docker", "load", "--quiet")
     with (
         subprocess.Popen(lab.docker.command("save", source), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as save,
@@ -58,6 +66,7 @@ def _load(lab: Lab, source: str, image: str, host: LabHost) -> None:
         if save.stdout:
             save.stdout.close()
         said = load.communicate()[1].decode(errors="replace").strip()
+
     if save.returncode or load.returncode:
         raise DockerError(said or "could not be saved", where=f"image {image} on {host.name}")
     if source != image:

@@ -1,5 +1,6 @@
-"""Bundles for hosts without internet: one file with all packages, tarballs and images that a fleet needs.
+"""Offline bundles, which let mesosctl install hosts that have no internet access.
 
-`requirements` says what an inventory needs on an operating system, `apt`, `dnf`, `images` and `create` fetch it, and
-`contents` is the file. `mesosctl.operations.bundles.offline` installs from it.
+A bundle is one file with all the packages, tarballs and Docker images that a cluster's hosts need. `requirements` works
+out what an inventory needs on an operating system. `create` downloads that, with the help of `apt`, `dnf` and `images`.
+`contents` reads and writes the file. The code that installs from a bundle is in `mesosctl.operations.bundles.offline`.
 """

@@ -1,6 +1,8 @@
-"""Debian's and Ubuntu's packages with all that they depend on, fetched and verified by apt.
+"""Downloads Debian and Ubuntu packages, with all their dependencies, for an offline bundle.
 
-apt accepts only what the keys of the repositories have signed. See apt.conf(5), sources.list(5) and deb822(5).
+A bundle is one file from which hosts without internet access are installed. The apt of this machine resolves and
+downloads the packages in a private root directory (see `root.py`), and accepts only what the repositories' keys have
+signed. See apt.conf(5), sources.list(5) and deb822(5).
 """
 
 from __future__ import annotations
@@ -41,7 +43,7 @@ FIELDS = [
     "Breaks",
     "Replaces",
 ]
-"""The fields of an index by which apt decides."""
+"""The fields that are copied into the bundle's package index: those that apt needs to decide what to install."""
 
 CONFIGURATION = """\
 Dir "{root}";
@@ -57,7 +59,7 @@ Acquire::Retries "3";
 
 
 class AptRoot(PackageRoot):
-    """An apt with the package source of a system, and the repositories of the inventory."""
+    """A private apt installation that uses the target distribution's repositories and those of the inventory."""
 
     def __init__(
         self,
@@ -67,19 +69,25 @@ class AptRoot(PackageRoot):
         settings: str = "",
         others: Sequence[SignedRepository] = (),
     ) -> None:
-        """`source`: the content of a sources.list, instead of this machine's mirrors."""
+        """Create apt's directories and configuration in `folder`. Raises RefusedError if apt is not installed.
+
+        `source` is the content of a sources.list to use instead of this machine's mirrors. `settings` is apt.conf text
+        to use instead of this machine's settings. `others` are the repositories that the inventory adds.
+        """
         super().__init__(folder, system)
         if not shutil.which("apt-get"):
             raise RefusedError(
                 "packages for a bundle are fetched by apt, which is not installed on this machine",
                 fix="run this on a machine or in a container with Debian or Ubuntu",
             )
+
         self._source, self._others = source or sources_list(system), others
         self._archives = self._root / "var/cache/apt/archives"
         for path in ("etc/apt/apt.conf.d", "etc/apt/preferences.d", "var/lib/apt/lists/partial", "var/lib/dpkg"):
             (self._root / path).mkdir(parents=True, exist_ok=True)
         (self._archives / "partial").mkdir(parents=True, exist_ok=True)
         (self._root / "var/lib/dpkg/status").touch()
+
         configuration = self._root / "apt.conf"
         self._environment["APT_CONFIG"] = str(configuration)
         configuration.write_text(
@@ -110,29 +118,42 @@ class AptRoot(PackageRoot):
         self._download([*APT, "--download-only", "install", *packages], progress)
 
     def index(self) -> dict[str, Path]:
+        """Verify the downloaded .deb files, and write a `Packages` index that lists them.
+
+        Returns the index and the packages by their file names in the bundle. A file whose SHA-256 differs from the
+        signed package lists is deleted, and MesosctlError is raised.
+        """
         files: dict[str, Path] = {}
         entries = []
         paths = sorted(self._archives.glob("*.deb"))
         records = self._records(paths)
+
         for path in paths:
             record = records.get(_identity(path))
             if not record:  # left from an interrupted run, and outdated by now
                 continue
+
             with path.open("rb") as content:
                 digest = hashlib.file_digest(content, "sha256").hexdigest()
             if digest != record["SHA256"]:
                 path.unlink()
                 raise MesosctlError("the file is damaged and was deleted", where=path.name, fix="run this again")
+
+            # apt writes a version's epoch into the file name, as in `name_1%3a2.0_amd64.deb`. The bundle omits it.
             name = re.sub(r"_\d+%3a", "_", path.name)
             files[name] = path
             fields = "".join(f"{field}: {record[field]}\n" for field in FIELDS if field in record)
             entries.append(f"{fields}Filename: ./{name}\nSize: {path.stat().st_size}\nSHA256: {digest}\n")
+
         index = self._root / self._system.index
         index.write_text("\n".join(entries))
         return {index.name: index, **files}
 
     def _records(self, paths: Sequence[Path]) -> dict[tuple[str, str], dict[str, str]]:
-        """The fields of packages in the signed lists, by package and version. Outdated ones are missing."""
+        """Return the fields that the signed package lists have for these files, by package name and version.
+
+        A version that the lists no longer contain is missing from the result.
+        """
         names = [f"{name}={version}" for name, version in map(_identity, paths)]
         told = self._run(["apt-cache", "show", *names])
         records = {}
@@ -143,7 +164,10 @@ class AptRoot(PackageRoot):
         return records
 
     def _key(self, repository: SignedRepository) -> Path:
-        """Download a repository's key. apt tells by the file's ending whether it is text."""
+        """Download a repository's signing key, and return its path.
+
+        The file is named `.asc` or `.gpg`, because apt tells a text key from a binary one by the suffix.
+        """
         path = self._root / f"{repository.name}.key"
         path.unlink(missing_ok=True)
         self._output(
@@ -161,13 +185,16 @@ class AptRoot(PackageRoot):
 
 
 def _identity(path: Path) -> tuple[str, str]:
-    """Package and version of a file that apt has fetched."""
+    """Return the package name and version from the name of a .deb file that apt has downloaded."""
     name, version, _ = path.name.split("_")
     return name, unquote(version)
 
 
 def sources_list(system: TargetSystem) -> str:
-    """The distribution's source of packages, for this machine's mirrors. Raises RefusedError without its keys."""
+    """Return a sources.list with the distribution's own repositories, at the mirrors that this machine uses.
+
+    Raises RefusedError if the distribution's signing keys are not installed on this machine.
+    """
     distribution = system.os.partition(":")[0]
     keyring = KEYRINGS[distribution]
     if not keyring.exists():
@@ -176,6 +203,7 @@ def sources_list(system: TargetSystem) -> str:
             where=str(keyring),
             fix=f"apt-get install {PACKAGES_OF_KEYRINGS[distribution]}",
         )
+
     archive, security = debian.mirrors(distribution)
     if distribution == "ubuntu" and system.architecture != "x86_64":
         archive = security = "http://ports.ubuntu.com/ubuntu-ports"

@@ -1,15 +1,18 @@
-"""The file of a bundle: an uncompressed tar archive whose first member, `manifest.json`, says what the others are.
+"""Reads and writes offline bundles: the files from which hosts without internet access are installed.
+
+A bundle is an uncompressed tar archive. Its first member, `manifest.json`, describes all the others:
 
     manifest.json                        SHA-256 and size of every other member, and what it is for
     packages/debian-12-x86_64/Packages   index of a flat apt repository
     packages/debian-12-x86_64/*.deb
-    packages/rocky-9-x86_64/index.tar    the folder repodata of a dnf repository, with the signing keys
+    packages/rocky-9-x86_64/index.tar    the `repodata` folder of a dnf repository, with the signing keys
     packages/rocky-9-x86_64/*.rpm
-    runtime/*.tar.gz                     the bundled Mesos for the Python of an operating system
-    tarballs/SHA256                      tarballs that the inventory names by an address
+    runtime/*.tar.gz                     mesosctl's own Mesos, packed for the Python of an operating system
+    tarballs/SHA256                      tarballs that the inventory refers to by URL
     images/*.tar.gz                      Docker images
 
-New fields need defaults; a change that older releases would misread needs a new format.
+A new field of the manifest needs a default, so that old bundles stay readable. A change that older releases of mesosctl
+would misread needs a new format number.
 """
 
 from __future__ import annotations
@@ -29,7 +32,7 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.support.atomic_files import replacing
 
 FORMATS = {"apt": 1, "dnf": 2}
-"""The first format that can hold the packages of each manager. A bundle gets the lowest format that it can have."""
+"""The lowest format number that supports each package manager. A bundle is written in the lowest possible format."""
 MANIFEST = "manifest.json"
 INDICES = {"apt": "Packages", "dnf": "index.tar"}
 CHUNK = 1 << 20
@@ -41,7 +44,7 @@ class BundledFile(msgspec.Struct, frozen=True):
 
 
 class TargetSystem(msgspec.Struct, frozen=True):
-    """An operating system, as a bundle has packages for it."""
+    """An operating system release on one architecture, for which a bundle contains packages."""
 
     os: str
     """`debian:12`, or `rocky:9` for all of its minor releases."""
@@ -49,9 +52,12 @@ class TargetSystem(msgspec.Struct, frozen=True):
     architecture: str
     """As in `uname -m`."""
     libc: str
-    """The oldest C library of its hosts: `glibc 2.36`."""
+    """The oldest C library that hosts of this system have, such as `glibc 2.36`."""
     components: dict[str, tuple[str, ...]] = {}
-    """The packages that components ask for, by the component's title. Their dependencies are in the bundle, too."""
+    """The package names that each component (ZooKeeper, Docker …) needs, by the component's title.
+
+    The bundle also contains the dependencies of these packages.
+    """
     manager: str = "apt"
 
     @property
@@ -69,7 +75,7 @@ class TargetSystem(msgspec.Struct, frozen=True):
 
 
 class BundledRuntime(msgspec.Struct, frozen=True):
-    """The bundled Mesos for the Python of a system; the fields are those of `Platform`."""
+    """A member that holds mesosctl's own Mesos, packed for one Python. The last four fields are those of `Platform`."""
 
     file: str
     version: str
@@ -81,16 +87,20 @@ class BundledRuntime(msgspec.Struct, frozen=True):
 
 
 class BundledImage(msgspec.Struct, frozen=True):
+    """A member that holds a Docker image."""
+
     name: str
-    """As apps name it: `nginx:1.27`."""
+    """The name by which apps refer to the image, such as `nginx:1.27`."""
     file: str
     layers: str
-    """Its time of creation and its layers, which tell whether a host has the same image."""
+    """The image's creation time and layer digests. Comparing them shows whether a host already has the same image."""
 
 
 class BundleManifest(msgspec.Struct, frozen=True):
+    """The content of `manifest.json`."""
+
     created: str
-    """`2026-05-04 10:30 UTC`"""
+    """The time of creation, such as `2026-05-04 10:30 UTC`."""
     version: str
     """Version of mesosctl that made it."""
     cluster: str
@@ -98,21 +108,21 @@ class BundleManifest(msgspec.Struct, frozen=True):
     runtimes: tuple[BundledRuntime, ...] = ()
     images: tuple[BundledImage, ...] = ()
     files: dict[str, BundledFile] = {}
-    """By their path in the bundle."""
+    """The size and checksum of each member, by its path in the bundle."""
     format: int = 1
 
 
 class FormatOnly(msgspec.Struct, frozen=True):
-    """What can be read of a manifest of any format."""
+    """The part of a manifest that is the same in every format. It is read first, to detect a format that is too new."""
 
     format: int
 
 
 class Pieces(io.RawIOBase):
-    """Some ranges of a file, as one file."""
+    """A read-only file whose content is several byte ranges of another file, joined together."""
 
     def __init__(self, path: Path, ranges: Sequence[tuple[int, int]]) -> None:
-        """A range is an offset and a size."""
+        """Open `path`. Each range is a pair of an offset and a size in bytes."""
         self._file = path.open("rb")
         self._ranges, self._at = ranges, 0
 
@@ -128,6 +138,7 @@ class Pieces(io.RawIOBase):
         return self._at
 
     def readinto(self, buffer: memoryview) -> int:  # type: ignore[override]
+        """Fill `buffer` from the range that contains the current position, and return the number of bytes read."""
         before = 0
         for offset, size in self._ranges:
             if self._at < before + size:
@@ -146,38 +157,42 @@ class Pieces(io.RawIOBase):
 
 @dataclass(frozen=True, slots=True)
 class OfflineBundle:
-    """An opened bundle."""
+    """A bundle whose manifest has been read, and whose members can be read without unpacking it."""
 
     path: Path
     manifest: BundleManifest
     places: Mapping[str, tuple[int, int]]
-    """Where each member begins, and where its content does."""
+    """For each member, the offsets of its tar header and of its content in the file."""
 
     @property
     def size(self) -> int:
         return self.path.stat().st_size
 
     def open(self, name: str) -> io.BufferedReader:
-        """The content of a member."""
+        """Open the content of a member for reading."""
         return io.BufferedReader(Pieces(self.path, [(self.places[name][1], self.manifest.files[name].size)]))
 
     def archive(self, names: Sequence[str]) -> io.BufferedReader:
-        """A tar archive of some members."""
+        """Open a tar stream that contains only these members. It is read directly from the bundle."""
         ranges = []
         for name in names:
             begin, content = self.places[name]
+            # tar pads each member to whole blocks, so round up.
             blocks = -(-self.manifest.files[name].size // tarfile.BLOCKSIZE)
             ranges.append((begin, content - begin + blocks * tarfile.BLOCKSIZE))
         return io.BufferedReader(Pieces(self.path, ranges))
 
     def system(self, os: str, architecture: str) -> TargetSystem | None:
+        """Return the bundle's entry for this operating system and architecture, or None if it has none."""
         matching = (
             system for system in self.manifest.systems if (system.os, system.architecture) == (os, architecture)
         )
         return next(matching, None)
 
     def verify(self, names: Iterable[str] | None = None) -> None:
-        """Compare members with the manifest, by default all. Raises RefusedError."""
+        """Check the SHA-256 of the named members, or of all, against the manifest. Raises RefusedError on a
+        mismatch.
+        """
         for name in self.manifest.files if names is None else names:
             file = self.manifest.files[name]
             with _readable(self.path), self.open(name) as content:
@@ -187,7 +202,11 @@ class OfflineBundle:
 
 
 def read(path: Path) -> OfflineBundle:
-    """Open a bundle, its members not yet verified. Raises RefusedError and MesosctlError."""
+    """Open a bundle, and check that all members are complete. Their checksums are left to `OfflineBundle.verify`.
+
+    Raises RefusedError if the file is not a bundle, is damaged or has an unknown format, and MesosctlError if it cannot
+    be read.
+    """
     try:
         with _readable(path), tarfile.open(path, "r:") as archive:
             first = archive.next()
@@ -199,13 +218,16 @@ def read(path: Path) -> OfflineBundle:
     except tarfile.ReadError as error:
         what = f"it is truncated or is not a bundle ({error})"
         raise _damaged(path, what) from None
+
     for name, file in manifest.files.items():
         if name not in members or members[name].size != file.size:
             raise _damaged(path, f"{name} is not complete")
+
     return OfflineBundle(path, manifest, {name: (info.offset, info.offset_data) for name, info in members.items()})
 
 
 def _manifest(data: bytes, path: Path) -> BundleManifest:
+    """Parse the manifest of the bundle at `path`. Raises RefusedError if it is invalid or its format is unknown."""
     try:
         number = msgspec.json.decode(data, type=FormatOnly).format
         if number not in FORMATS.values():
@@ -225,6 +247,7 @@ def _damaged(path: Path, what: str) -> RefusedError:
 
 @contextmanager
 def _readable(path: Path) -> Iterator[None]:
+    """Turn an OSError from reading the bundle at `path` into a MesosctlError with advice."""
     try:
         yield
     except tarfile.TarError:
@@ -235,7 +258,11 @@ def _readable(path: Path) -> Iterator[None]:
 
 
 def write(path: Path, manifest: BundleManifest, files: Mapping[str, Path]) -> OfflineBundle:
-    """Write a bundle of some files, by their path in it: whole or not at all. Raises MesosctlError."""
+    """Write a bundle atomically, and return it opened. Raises MesosctlError.
+
+    `files` maps each path in the bundle to the local file with its content. Their sizes and checksums are added to the
+    manifest.
+    """
     try:
         with (
             replacing(path) as target,

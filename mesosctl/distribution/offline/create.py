@@ -1,6 +1,8 @@
-"""Makes a bundle: finds out what it takes, fetches that into a folder, and writes the file.
+"""Creates an offline bundle, for `mesosctl bundle create`.
 
-What was fetched stays in the folder until the file is written, so that an interrupted run continues there.
+A bundle is one file with the packages, tarballs and Docker images that hosts without internet access need.
+`BundleMaker` works out what is needed and downloads it into a working folder, and `make_bundle` packs it. The downloads
+stay in that folder until the bundle is written, so that an interrupted run can resume.
 """
 
 from __future__ import annotations
@@ -32,12 +34,12 @@ from mesosctl.model.distribution import Platform
 from mesosctl.tasks.mesos.python import platform_of, runs_bundled
 
 Tell = Callable[[str, int, int], None]
-"""Called with what is being fetched, the bytes that have arrived, and the total (0 if unknown)."""
+"""A progress callback. It gets what is being fetched, the bytes received so far, and the total (0 if unknown)."""
 
 
 @dataclass(slots=True)
 class BundleMaker:
-    """What a bundle for a cluster will hold."""
+    """Collects the contents of a bundle for a cluster. Call `prepare` first, and then `fetch`."""
 
     cluster: Cluster
     systems: Sequence[TargetSystem]
@@ -45,13 +47,14 @@ class BundleMaker:
     folder: Path
     """Where the parts are kept until the file is written."""
     repo_files: Sequence[Path] = ()
-    """The repositories of the distribution, for dnf."""
+    """The .repo files that define the distribution's repositories. Only dnf needs them."""
     _roots: dict[str, PackageRoot] = field(default_factory=dict)
+    """The private apt or dnf installation for each system, by `TargetSystem.folder`."""
     downloads: dict[str, set[Download]] = field(default_factory=dict)
-    """Packages that are still to be fetched, by the folder of the system."""
+    """The packages that remain to be downloaded for each system, by `TargetSystem.folder`."""
 
     def prepare(self, tell: Tell) -> None:
-        """Find out which packages it takes. Raises MesosctlError."""
+        """Validate the options, update the package lists, and fill in `downloads`. Raises MesosctlError."""
         self._check_repo_files()
         images.check(tuple(self.images))
         if self.images and len({system.architecture for system in self.systems}) > 1:
@@ -59,6 +62,7 @@ class BundleMaker:
                 "a bundle with images can have only one architecture",
                 fix="make a bundle for each architecture, with --os",
             )
+
         for system in self.systems:
             tell(f"package lists of {system.name}", 0, 0)
             root = self._roots[system.folder] = self._root(system)
@@ -67,14 +71,17 @@ class BundleMaker:
             self.downloads[system.folder] = set().union(*needed)
 
     def tarballs(self) -> list[tarball.DeclaredTarball]:
-        """The tarballs that hosts with these systems are installed from, except files on the control machine."""
+        """Return the tarballs that the hosts need, except those that are local files on the control machine."""
         needed = list(tarball.declared(self.cluster))
         if self.cluster.with_role(Role.ZOOKEEPER):
             needed += tarball.pinned(self.cluster, map(requirements.fresh, self.systems))
         return [declared for declared in needed if declared.tarball.is_remote]
 
     def fetch(self, tell: Tell) -> tuple[BundleManifest, dict[str, Path]]:
-        """Fetch everything: the manifest, and the files by their paths in the bundle. Raises MesosctlError."""
+        """Download the packages, tarballs and images, and pack mesosctl's own Mesos for each Python on the hosts.
+
+        Returns the manifest, and a mapping from each path in the bundle to the local file. Raises MesosctlError.
+        """
         files: dict[str, Path] = {}
         for system in self.systems:
             root = self._roots[system.folder]
@@ -83,9 +90,11 @@ class BundleMaker:
             for names in root.installations():
                 root.fetch(names, arrived)
             files |= {f"{system.folder}/{name}": path for name, path in root.index().items()}
+
         for declared in self.tarballs():
             tell(declared.location.rpartition(".")[0], 0, 0)
             files[f"tarballs/{declared.tarball.sha256}"] = tarball.ensure_one(self.cluster, declared)
+
         runtimes = []
         for platform in self._platforms():
             tell(f"Mesos for Python {platform.python[0]}.{platform.python[1]}", 0, 0)
@@ -93,12 +102,14 @@ class BundleMaker:
             name = f"runtime/{packed.sha256}.tar.gz"
             files[name] = packed.path
             runtimes.append(BundledRuntime(file=name, version=__version__, **asdict(platform)))
+
         saved: list[BundledImage] = []
         for name in self.images:
             tell(f"image {name}", 0, 0)
             image, path = images.fetch(name, ARCHITECTURES[self.systems[0].architecture], self.folder)
             saved.append(image)
             files[image.file] = path
+
         manifest = BundleManifest(
             created=time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime()),
             version=__version__,
@@ -111,18 +122,21 @@ class BundleMaker:
         return manifest, files
 
     def _check_repo_files(self) -> None:
+        """Raise UsageError unless there is exactly one RHEL-family system with `--repo` files, or neither of them."""
         names = sorted({system.os for system in self.systems if system.manager == "dnf"})
         if len(names) > 1:
             raise UsageError(
                 f"a bundle can have only one system of the RHEL family, not {' and '.join(names)}",
                 fix="make one for each, with --os, and install them with --bundle and --limit",
             )
+
         if names and not self.repo_files:
             raise UsageError(
                 f"the repositories of {names[0]} are not known",
                 fix="copy the files that define BaseOS and AppStream from /etc/yum.repos.d on a host, "
                 "and pass each with --repo FILE",
             )
+
         if self.repo_files and not names:
             raise UsageError(
                 "--repo applies only to the RHEL family", fix="leave it out: apt uses this machine's mirrors"
@@ -135,10 +149,12 @@ class BundleMaker:
         return AptRoot(folder, system, others=others)
 
     def _platforms(self) -> list[Platform]:
+        """Return the distinct platforms (Python, architecture, libc) for which mesosctl's own Mesos must be packed."""
         platforms: dict[Platform, None] = {}
         systems = [requirements.fresh(system) for system in self.systems]
-        # RHEL hosts that were installed with python3.11 keep it
+        # RHEL hosts that were installed with python3.11 keep using it, so they need a runtime for it too.
         systems += [replace(facts, offered_python="python3.11") for facts in systems if facts.offered_python]
+
         for facts in systems:
             for host in self.cluster.hosts:
                 if runs_bundled(self.cluster, host, facts) and (platform := platform_of(host, facts)):
@@ -147,11 +163,12 @@ class BundleMaker:
 
 
 def _arrived(tell: Tell, what: str, before: int, size: int, now: int) -> None:
+    """Report how many of `size` bytes this run has downloaded. Earlier downloads are not counted."""
     tell(what, now - before, size)
 
 
 def make(maker: BundleMaker, path: Path, tell: Tell) -> OfflineBundle:
-    """Fetch everything and write the file. Raises MesosctlError."""
+    """Download everything for a prepared `maker`, and write the bundle to `path`. Raises MesosctlError."""
     manifest, files = maker.fetch(tell)
     tell(f"writing {path}", 0, 0)
     return write(path, manifest, files)

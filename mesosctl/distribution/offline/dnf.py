@@ -1,7 +1,9 @@
-"""Packages of the RHEL family with all that they depend on, resolved, fetched and verified by dnf.
+"""Downloads packages of the RHEL family, with all their dependencies, for an offline bundle.
 
-Every rpm must be signed by a key that a repository names. These keys go into the bundle, so that the hosts verify the
-signatures again. The proxy is that of this machine's dnf. See dnf(8), dnf.conf(5) and createrepo_c(8).
+A bundle is one file from which hosts without internet access are installed. The dnf of this machine resolves and
+downloads the packages in a private root directory (see `root.py`), through its own configured proxy. Every rpm must be
+signed with a key that one of the repositories lists. Those keys go into the bundle, so that the hosts can verify the
+signatures again. See dnf(8), dnf.conf(5) and createrepo_c(8).
 """
 
 from __future__ import annotations
@@ -21,39 +23,54 @@ from mesosctl.errors import MesosctlError, RefusedError
 
 VARIABLES = Path("/etc/dnf/vars")
 FILE_NAME = "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm"
-"""The name of an rpm in a bundle, whatever its repository calls it. It can be derived from a row of dnf's table."""
+"""The file name of an rpm in a bundle, as an rpm query format.
+
+It is independent of the repository's file name, and can also be derived from a row of dnf's transaction table.
+"""
 ROW = re.compile(r"^ (\S+)\s+(\w+)\s+(?:\d+:)?(\S+-\S+)\s+\S+\s+([\d.]+) *([kMG]?) *$", re.MULTILINE)
-"""Name, architecture, version, repository and size. After a long value, the row continues on the next line."""
+"""Matches a row of dnf's transaction table: name, architecture, version, repository and size.
+
+After a long value, dnf continues the row on the next line.
+"""
 UNITS = {"": 1, "k": 1 << 10, "M": 1 << 20, "G": 1 << 30}
 
 
 class DnfRoot(PackageRoot):
-    """A dnf with the repositories of some .repo files and those of the inventory."""
+    """A private dnf installation that uses the repositories of the user's .repo files and those of the inventory."""
 
     def __init__(
         self, folder: Path, system: TargetSystem, files: Sequence[Path], others: Sequence[SignedRepository] = ()
     ) -> None:
+        """Check that the needed programs are installed, and set up dnf's directories and repositories in `folder`.
+
+        `files` are the .repo files, and `others` are the repositories that the inventory adds.
+        """
         super().__init__(folder, system)
         repositories = read_repositories(files, others)
+
         # dnf insists on being root, even to download.
         self._as_root = ["unshare", "--map-root-user"] if os.geteuid() else []
         self._check_tools()
+
         self._rpms, self._work = self._root / "rpms", self._root / "work"
         self._resolved: dict[tuple[str, ...], set[Download]] = {}
-        # Only downloads are kept from an interrupted run: it may have trusted other keys.
+        # Keep only the downloads of an interrupted run, because that run may have trusted other keys.
         if self._work.exists():
             shutil.rmtree(self._work)
         self._rpms.mkdir(parents=True, exist_ok=True)
         self._work.mkdir(mode=0o700)  # repositories may have passwords
         with (self._work / "bundle.repo").open("w") as file:
             repositories.write(file, space_around_delimiters=False)
+
         self._installation = self._work / "root"
         if VARIABLES.is_dir():
             not_ours = shutil.ignore_patterns("releasever", "arch", "basearch")
             shutil.copytree(VARIABLES, self._installation / "etc/dnf/vars", ignore=not_ours)
 
     def installations(self) -> list[Sequence[str]]:
-        """All at once, because some dependencies of rpms apply only if another package is installed, too."""
+        """Return all packages as one group, because some rpm dependencies apply only if another package is
+        installed.
+        """
         return [[name for names in super().installations() for name in names]]
 
     def update(self) -> None:
@@ -73,9 +90,15 @@ class DnfRoot(PackageRoot):
         self._download(self._dnf(*options, "install", *packages), progress)
 
     def index(self) -> dict[str, Path]:
+        """Verify the signatures of the downloaded rpms, and build the repository metadata for them.
+
+        Returns the packages and the index by their file names in the bundle. The index is a tar archive of `repodata`,
+        including the signing keys. An rpm with an invalid signature is deleted, and MesosctlError is raised.
+        """
         here, flat = self._present(), self._work / "repository"
         shutil.rmtree(flat, ignore_errors=True)
         flat.mkdir()
+
         files: dict[str, Path] = {}
         for name in sorted({download.file for downloads in self._resolved.values() for download in downloads}):
             if name not in here:
@@ -87,17 +110,20 @@ class DnfRoot(PackageRoot):
                 )
             files[name] = here[name]
             (flat / name).symlink_to(here[name])
+
         fix = f"remove {self._root}, and run this again"
         options = ("--no-database", "--changelog-limit=0", "--general-compress-type=gz")
         self._output(["createrepo_c", *options, str(flat)], fix=fix)
         keys = self._output(self._rpm("--query", "--queryformat=%{DESCRIPTION}\n", "gpg-pubkey"), fix=fix)
         (flat / "repodata/keys.asc").write_text(keys)
+
         index = self._work / self._system.index
         with tarfile.open(index, "w") as archive:
             archive.add(flat / "repodata", "repodata")
         return {index.name: index, **files}
 
     def _resolve(self, packages: Sequence[str]) -> set[Download]:
+        """Return every rpm that dnf would download to install `packages`. The result is cached."""
         key = tuple(packages)
         if key not in self._resolved:
             done = self._run(self._dnf("--assumeno", "install", *packages))
@@ -109,21 +135,24 @@ class DnfRoot(PackageRoot):
         return self._resolved[key]
 
     def _present(self) -> dict[str, Path]:
-        """The downloaded files, by their names in a bundle."""
+        """Return the paths of the downloaded rpms, by the file names that they will have in the bundle."""
         query = ("--query", "--nosignature", "--nomanifest", f"--queryformat={FILE_NAME}", "--package")
         return {self._run(self._rpm(*query, str(path))).stdout: path for path in self._downloads()}
 
     def _check_tools(self) -> None:
+        """Raise RefusedError unless this machine has dnf 4, rpm and createrepo_c, and can run dnf as root."""
         if missing := [name for name in ("dnf", "rpm", "createrepo_c", *self._as_root[:1]) if not shutil.which(name)]:
             raise RefusedError(
                 f"a bundle for {self._system.os} needs programs that this machine lacks: {', '.join(missing)}",
                 fix="apt-get install dnf rpm createrepo-c, or dnf install createrepo_c",
             )
+
         if Path(shutil.which("dnf") or "").resolve().name == "dnf5":
             raise RefusedError(
                 "packages for a bundle are fetched by dnf 4, and this machine has dnf 5",
                 fix="run this on a machine or in a container with Debian 12 or the hosts' system",
             )
+
         if self._as_root and subprocess.run([*self._as_root, "true"], capture_output=True).returncode:
             raise RefusedError(
                 "dnf needs root or a user namespace, and this machine allows no user namespaces", fix="run this as root"
@@ -167,7 +196,7 @@ class DnfRoot(PackageRoot):
 
 
 def transaction(output: str) -> set[Download]:
-    """The packages in the table that dnf prints before it installs. The sizes are rounded."""
+    """Return the packages in the table that dnf prints before it installs. dnf rounds their sizes."""
     return {
         Download(f"{name}-{version}.{architecture}.rpm", int(float(size) * UNITS[unit]))
         for name, architecture, version, size, unit in ROW.findall(re.split(r"(?m)^Skipping ", output)[0])
@@ -175,7 +204,11 @@ def transaction(output: str) -> set[Download]:
 
 
 def read_repositories(files: Sequence[Path], others: Sequence[SignedRepository]) -> configparser.ConfigParser:
-    """The enabled repositories of .repo files, and others, all with signatures required. Raises RefusedError."""
+    """Merge the enabled repositories of the .repo `files` and the repositories `others` into one configuration.
+
+    Signature checks are turned on for all of them. Raises RefusedError if a file is invalid, a repository has no key,
+    or no repository is enabled.
+    """
     strict = {"gpgcheck": "1", "skip_if_unavailable": "0"}
     merged = configparser.ConfigParser(interpolation=None)
     for file in files:
@@ -187,6 +220,7 @@ def read_repositories(files: Sequence[Path], others: Sequence[SignedRepository])
             raise RefusedError(
                 "is not a valid repository file", where=str(file), fix="copy one from /etc/yum.repos.d on a host"
             ) from None
+
         for name in enabled:
             keys = [_key(address, file) for address in parsed[name].get("gpgkey", "").replace(",", " ").split()]
             if not keys:
@@ -196,6 +230,7 @@ def read_repositories(files: Sequence[Path], others: Sequence[SignedRepository])
                     fix="add gpgkey=ADDRESS, or enabled=0",
                 )
             merged[name] = {**parsed[name], **strict, "gpgkey": " ".join(keys)}
+
     if not merged.sections():
         raise RefusedError("no repository is enabled", where=", ".join(map(str, files)), fix="set enabled=1")
     for other in others:
@@ -204,8 +239,11 @@ def read_repositories(files: Sequence[Path], others: Sequence[SignedRepository])
 
 
 def _key(address: str, file: Path) -> str:
-    """The address of a key for this machine. A .repo file from a host names a path on that host, so a copy of the key
-    next to the file stands in for it."""
+    """Return the URL at which this machine can read a signing key that the .repo `file` refers to.
+
+    A .repo file that was copied from a host may refer to a path on that host. If the path does not exist here, a copy
+    of the key next to the .repo file is used. Raises RefusedError if there is no such copy.
+    """
     path = Path(address.removeprefix("file://"))
     if not address.startswith("file://") or path.exists():
         return address

@@ -1,4 +1,7 @@
-"""Docker images for a bundle, from this machine's Docker engine, which pulls what it does not have."""
+"""Saves Docker images to files for an offline bundle, from which hosts without internet access are installed.
+
+The images come from this machine's Docker engine, which first pulls those that it does not have.
+"""
 
 from __future__ import annotations
 
@@ -14,11 +17,16 @@ from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.support.atomic_files import replacing
 
 LAYERS = "{{.Created}} {{json .RootFS.Layers}}"
-"""What `docker image inspect` prints for it is the same on every engine that has the image."""
+"""A format for `docker image inspect` that identifies an image: it prints the same on every engine that has the
+image.
+"""
 
 
 def check(names: tuple[str, ...]) -> None:
-    """Raise UsageError for images that cannot be in a bundle, and RefusedError without a Docker engine."""
+    """Check that these images can be put into a bundle.
+
+    Raises UsageError for an invalid name or a name with a digest, and RefusedError if no Docker engine is running.
+    """
     for name in names:
         if "@" in name or not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._:/-]*", name):
             raise UsageError(f"{name!r} is not a valid image for a bundle", fix="add a tag, such as nginx:1.27")
@@ -30,12 +38,14 @@ def check(names: tuple[str, ...]) -> None:
 
 
 def fetch(name: str, architecture: str, folder: Path) -> tuple[BundledImage, Path]:
-    """Save an image to a file in a folder, pulled first if the engine does not have it. Raises MesosctlError.
+    """Save an image to a file in `folder`, and return its manifest entry and the path of the file.
 
-    `architecture` is Docker's name of it.
+    The image is pulled first if the engine does not have it. `architecture` is Docker's name for it, such as `amd64`.
+    Raises MesosctlError.
     """
     if _docker("image", "inspect", name) and (error := _docker("pull", "--platform", f"linux/{architecture}", name)):
         raise MesosctlError(f"cannot be pulled: {error}", where=name, fix="check its name, and docker login")
+
     selection, layers = _variant(name, architecture)
     file = re.sub(r"[^A-Za-z0-9._-]", "_", name) + ".tar.gz"
     path = folder / file
@@ -45,7 +55,10 @@ def fetch(name: str, architecture: str, folder: Path) -> tuple[BundledImage, Pat
 
 
 def _save(name: str, selection: tuple[str, ...], target: BinaryIO) -> None:
-    """Write an image, compressed so that the same one always gives the same bytes. Raises MesosctlError."""
+    """Write the output of `docker save` to `target`, compressed with gzip. Raises MesosctlError.
+
+    The gzip header has no name and no time, so that the same image always gives the same bytes.
+    """
     with subprocess.Popen(["docker", "save", *selection], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
         assert process.stdout
         with gzip.GzipFile(filename="", mode="wb", compresslevel=3, fileobj=target, mtime=0) as packed:
@@ -55,10 +68,11 @@ def _save(name: str, selection: tuple[str, ...], target: BinaryIO) -> None:
 
 
 def _variant(name: str, architecture: str) -> tuple[tuple[str, ...], str]:
-    """The arguments of docker that select an image for an architecture, and its LAYERS. Raises MesosctlError.
+    """Return the docker arguments that select the image for an architecture, and the image's `LAYERS` text.
 
-    With containerd's image store, the default of Docker 29, one name has several variants, and by itself means that of
-    this machine. Older engines have only one, and do not know `--platform`.
+    With containerd's image store, which is the default in Docker 29, one name can have several variants. The name alone
+    then selects the variant for this machine. Older engines keep only one variant and do not know `--platform`, so the
+    name alone is tried first. Raises MesosctlError if the engine has no variant for the architecture.
     """
     platform = ("--platform", f"linux/{architecture}")
     present = ""
@@ -68,6 +82,7 @@ def _variant(name: str, architecture: str) -> tuple[tuple[str, ...], str]:
         if built_for == architecture:
             return selection, layers
         present = present or built_for
+
     raise MesosctlError(
         f"is for {present or 'another architecture'}, and the hosts are {architecture}",
         where=name,
@@ -76,6 +91,6 @@ def _variant(name: str, architecture: str) -> tuple[tuple[str, ...], str]:
 
 
 def _docker(*arguments: str) -> str:
-    """Run a docker command: "", or the last line of its error."""
+    """Run a docker command. Return an empty string if it succeeds, and otherwise the last line of its error output."""
     done = subprocess.run(["docker", *arguments], capture_output=True, text=True)
     return (done.stderr.strip().splitlines() or ["failed"])[-1] if done.returncode else ""

@@ -1,4 +1,9 @@
-"""What the components of an inventory need on an operating system."""
+"""Works out which packages and repositories an offline bundle needs for an inventory on an operating system.
+
+A bundle is one file from which hosts without internet access are installed. A "system" (`TargetSystem`) is an operating
+system release on one architecture. To find the packages, this module makes up the facts of a freshly installed host,
+and asks each component (ZooKeeper, Docker …) what it would install there.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +26,10 @@ from mesosctl.tasks.mesos.python import RHEL_PACKAGES
 from mesosctl.tasks.packages import tools
 
 RHEL = ("almalinux:9", "centos:9", "ol:9", "rhel:9", "rocky:9")
-"""Release 8 would need the metadata of modules, and release 10 a package for the kernel of each host."""
+"""The supported systems of the RHEL family.
+
+Release 8 would also need the metadata of dnf modules, and release 10 a package that matches each host's kernel.
+"""
 RELEASES = {
     "debian:12": ("bookworm", "glibc 2.36"),
     "debian:13": ("trixie", "glibc 2.41"),
@@ -30,13 +38,14 @@ RELEASES = {
     "ubuntu:26.04": ("resolute", "glibc 2.43"),
     **dict.fromkeys(RHEL, ("", "glibc 2.34")),
 }
-"""Codename and C library of the systems that can be named without asking a host."""
+"""The codename and C library of each system that the user can select by name, so that no host must be asked."""
 DISTRIBUTIONS = ("debian", "ubuntu")
 EXTRA = "Extra packages"
+"""The component title under which the manifest lists the additional packages that the user has asked for."""
 
 
 def named(os: str, architecture: str) -> TargetSystem:
-    """The system that a user names, such as `debian:12`. Raises UsageError."""
+    """Return the system for a name that the user typed, such as `debian:12`. Raises UsageError if it is unsupported."""
     if (major := os.partition(".")[0]) in RHEL:
         os = major
     if os not in RELEASES:
@@ -49,7 +58,7 @@ def named(os: str, architecture: str) -> TargetSystem:
 
 
 def of_host(facts: Facts) -> TargetSystem:
-    """The system of a host."""
+    """Return the system that a host with these facts runs."""
     release = facts.os_version.partition(".")[0] if facts.family == "redhat" else facts.os_version
     libc = facts.libc or "glibc 2.31"
     return TargetSystem(
@@ -58,14 +67,14 @@ def of_host(facts: Facts) -> TargetSystem:
 
 
 def is_supported(system: TargetSystem) -> bool:
-    """Whether there are bundles for a system."""
+    """Return whether a bundle can be created for this system."""
     if system.manager == "dnf":
         return system.os in RHEL
     return system.manager == "apt" and system.os.partition(":")[0] in DISTRIBUTIONS
 
 
 def fresh(system: TargetSystem) -> Facts:
-    """The facts of a host that has nothing but the system."""
+    """Return the facts that a host would report right after a minimal installation of this system."""
     distribution, _, version = system.os.partition(":")
     return Facts(
         os_id=distribution,
@@ -83,22 +92,28 @@ def fresh(system: TargetSystem) -> Facts:
 
 
 def offered_python(system: TargetSystem) -> str:
-    """Which of the RHEL family's packages of Python a bundle contains, "" if none."""
+    """Return the RHEL-family Python package that the bundle has for this system, or "" if it has none."""
     names = {name for component in system.components.values() for name in component}
     return next((name for name in RHEL_PACKAGES if name in names), "")
 
 
 def refuse(cluster: Cluster, systems: Sequence[TargetSystem]) -> None:
-    """Raise RefusedError for what no bundle can have."""
+    """Raise RefusedError if no bundle can be created for this cluster on these systems.
+
+    That is the case for an unsupported system, for Docker from the distribution on the RHEL family, and for a Mesos
+    repository without a signing key.
+    """
     for system in systems:
         if not is_supported(system):
             raise RefusedError(
                 f"there are no bundles for {system.os}, only for Debian, Ubuntu, and RHEL 9 and its rebuilds with dnf",
                 fix="point these hosts at a mirror of their repositories",
             )
+
     only_dnf = all(system.manager == "dnf" for system in systems)  # in a mixed fleet, the agents may run Debian
     if only_dnf and cluster.with_role(Role.AGENT) and cluster.docker.source == "os":
         raise RefusedError(f"no Docker package exists for {systems[0].os}", fix="set docker.source to docker")
+
     mesos = cluster.distribution
     if isinstance(mesos, MesosPackages) and mesos.repository and not mesos.gpg_key:
         raise RefusedError(
@@ -108,10 +123,11 @@ def refuse(cluster: Cluster, systems: Sequence[TargetSystem]) -> None:
 
 
 def repositories(cluster: Cluster, system: TargetSystem) -> list[SignedRepository]:
-    """The repositories that `bootstrap` would add to hosts with internet."""
+    """Return the repositories that `bootstrap` would add to a host with internet access: Docker's and that of Mesos."""
     facts, mesos, needed = fresh(system), cluster.distribution, []
     if cluster.with_role(Role.AGENT) and docker.source(cluster, facts) == "docker":
         needed.append(SignedRepository("docker", *docker.address_and_key(cluster, facts)))
+
     if isinstance(mesos, MesosPackages):
         mesos = clusterd.packages_for(mesos, facts)
     if isinstance(mesos, MesosPackages) and mesos.repository and mesos.gpg_key:
@@ -120,26 +136,33 @@ def repositories(cluster: Cluster, system: TargetSystem) -> list[SignedRepositor
 
 
 def complete(cluster: Cluster, system: TargetSystem, extra: Sequence[str] = ()) -> TargetSystem:
-    """The system with the packages that the hosts together would ask for if all of them had it, and `extra` ones."""
+    """Return a copy of `system` whose `components` lists every package that the cluster needs on that system.
+
+    Every host of the cluster is assumed to run the system. The `extra` packages are added under their own title.
+    """
     facts = fresh(msgspec.structs.replace(system, components={EXTRA: tuple(extra)}))
     by_component: dict[str, dict[str, None]] = {}
     for host in cluster.hosts:
         for title, item in titled(cluster, host, facts):
             by_component.setdefault(title, {}).update(dict.fromkeys(filter(None, item.names)))
+
     by_component["Time synchronisation"] = {TIME_SERVICES[facts.family][0]: None}
-    if system.manager == "dnf":  # for hosts whose OpenSSL the other packages upgrade
+    # The other packages may upgrade a host's OpenSSL, and OpenSSH must then be upgraded with it.
+    if system.manager == "dnf":
         by_component["OpenSSH"] = dict.fromkeys(("openssh-server", "openssh-clients"))
     if extra:
         by_component[EXTRA] = dict.fromkeys(extra)
+
     return msgspec.structs.replace(system, components={title: tuple(names) for title, names in by_component.items()})
 
 
 def titled(
     cluster: Cluster, host: Host, facts: Facts, components: Iterable[str] = tasks.COMPONENT_NAMES
 ) -> Iterator[tuple[str, Packages]]:
-    """The packages that these components need on a host, each with its component's title."""
+    """Yield the `Packages` resources that these components need on a host, each with the title of its component."""
     for name in components:
-        if name != "ssh_keys":  # needs the keys, and no packages
+        # This component installs no packages, and computing its resources would require the SSH keys.
+        if name != "ssh_keys":
             module = tasks.module_of(name)
             yield from ((module.TITLE, item) for item in _packages(module.resources(cluster, host, facts)))
 

@@ -1,7 +1,8 @@
-"""What apt and dnf have in common when they fetch packages for a bundle.
+"""The base class for downloading the packages of an offline bundle with apt (`apt.py`) or dnf (`dnf.py`).
 
-The package manager works in a root of its own, in which nothing is installed: so it finds every dependency, for any
-release, and this machine's own packages and lists stay untouched.
+A bundle is one file from which hosts without internet access are installed. The package manager works in a private root
+directory in which nothing is installed. It therefore downloads every dependency, it can do so for any release, and it
+leaves this machine's own packages and package lists untouched.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from mesosctl.distribution.offline.contents import TargetSystem
 from mesosctl.errors import MesosctlError, RefusedError
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
-"""Debian's and Docker's names of architectures, by those of `uname -m`."""
+"""Maps an architecture as `uname -m` prints it to the name that Debian and Docker use."""
 
 Progress = Callable[[int], None]
 """Called with the number of bytes that have arrived."""
@@ -36,17 +37,19 @@ class SignedRepository(NamedTuple):
     """A repository that the inventory adds to those of the distribution."""
 
     name: str
-    """Its section of the inventory: `docker` or `distribution`."""
+    """The section of the inventory that it comes from: `docker` or `distribution`."""
     address: str
-    """For apt, followed by suite and components."""
+    """The repository's URL. For apt, the suite and the components follow it."""
     key: str
-    """Address of its signing key."""
+    """The URL of its signing key."""
 
 
 class PackageRoot(ABC):
-    """A package manager with the repositories of a system. Its downloads stay in its folder, until that is removed.
+    """A package manager in a private root directory, set up with the repositories of one target system.
 
-    All methods raise MesosctlError.
+    Callers use `update`, then `find_missing_downloads` and `fetch` for each group of packages, and finally
+    `build_repository`. Downloads stay in the directory until the caller removes it. All methods raise MesosctlError on
+    failure.
     """
 
     def __init__(self, folder: Path, system: TargetSystem) -> None:
@@ -59,7 +62,7 @@ class PackageRoot(ABC):
         self._environment = {**os.environ, "LC_ALL": "C"}
 
     def installations(self) -> list[Sequence[str]]:
-        """The system's packages, in the groups that are resolved together."""
+        """Return the system's package names, in the groups whose dependencies are resolved together."""
         return list(self._system.components.values())
 
     @abstractmethod
@@ -68,7 +71,7 @@ class PackageRoot(ABC):
 
     @abstractmethod
     def needed(self, packages: Sequence[str]) -> set[Download]:
-        """Packages with all dependencies, as far as they are not here yet."""
+        """Return the files of these packages and their dependencies that have not been downloaded yet."""
 
     @abstractmethod
     def fetch(self, packages: Sequence[str], progress: Progress) -> None:
@@ -76,23 +79,26 @@ class PackageRoot(ABC):
 
     @abstractmethod
     def index(self) -> dict[str, Path]:
-        """Verify the downloads, and return the files of a flat repository of them, by their names in it."""
+        """Verify the downloads and index them as a flat repository. Return its files by their names in the
+        repository.
+        """
 
     def arrived(self) -> int:
-        """Bytes of packages that are here."""
+        """Return the total size of the downloaded packages, including partial downloads."""
         size = 0
         for path in self._downloads():
-            with suppress(FileNotFoundError):  # it has just been moved
+            # The package manager may just have moved a finished download.
+            with suppress(FileNotFoundError):
                 size += path.stat().st_size
         return size
 
     @abstractmethod
     def _downloads(self) -> Iterable[Path]:
-        """The files of packages, complete or not."""
+        """Return the paths of all downloaded packages, including partial downloads."""
 
     @abstractmethod
     def _reasons(self, output: str) -> Iterable[str]:
-        """The lines of the package manager's output that explain a failure."""
+        """Return the lines of the package manager's output that explain a failure."""
 
     def _run(self, command: Sequence[str]) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
@@ -100,12 +106,17 @@ class PackageRoot(ABC):
         )
 
     def _output(self, command: Sequence[str], *, fix: str) -> str:
+        """Run a command and return its standard output. If it fails, raise an error that has `fix` as its advice."""
         done = self._run(command)
         if done.returncode:
             raise self._failure(done.stderr + done.stdout, fix)
         return done.stdout
 
     def _download(self, command: Sequence[str], progress: Progress) -> None:
+        """Run a download command, and report the downloaded bytes to `progress` until it exits.
+
+        The command is terminated if the wait is interrupted, for example by Ctrl-C.
+        """
         log = self._root / "download.log"
         with log.open("w") as output:
             process = subprocess.Popen(
@@ -119,6 +130,7 @@ class PackageRoot(ABC):
                 process.terminate()
                 process.wait()
                 raise
+
         progress(self.arrived())
         if process.returncode:
             raise self._download_failure(log.read_text())
@@ -127,6 +139,7 @@ class PackageRoot(ABC):
         return self._failure(output, "run this again: it continues where it stopped")
 
     def _failure(self, output: str, fix: str) -> MesosctlError:
+        """Return an error with up to five explanatory lines of the package manager's output, or else with its end."""
         reasons = dict.fromkeys(line.strip() for line in self._reasons(output))
         text = "\n  ".join(list(reasons)[:5]) or output.strip()[-500:]
         return MesosctlError(
