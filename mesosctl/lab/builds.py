@@ -74,8 +74,8 @@ def run_step(
     appears. If the command fails, BuildError is raised with the last error message in the output, or else with its last
     line.
     """
-    awaited = dict(phases)
-    last = last_error = ""
+    unreported_phases = dict(phases)
+    last_line = last_error = ""
     with BUILD_LOG.open("ab") as log, tempfile.TemporaryFile() as source:
         log.write(f"$ {' '.join(command)}\n".encode())
         source.write(stdin)
@@ -89,16 +89,16 @@ def run_step(
                 log.write(raw)
                 line = COLOUR.sub("", raw.decode(errors="replace")).strip()
                 if line and not line.startswith(BUILDERS_LINES):
-                    last = line
+                    last_line = line
                 if line.startswith(ERROR_LINES):
                     last_error = line
 
-                for start in [start for start in awaited if line.startswith(start)]:
-                    progress(awaited.pop(start))
+                for prefix in [prefix for prefix in unreported_phases if line.startswith(prefix)]:
+                    progress(unreported_phases.pop(prefix))
 
     if process.returncode:
         raise BuildError(
-            f"the lab's image could not be built: {last_error or last}",
+            f"the lab's image could not be built: {last_error or last_line}",
             where=Path(command[0]).name,
             fix=f"the log is {BUILD_LOG}",
         )

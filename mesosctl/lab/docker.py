@@ -43,7 +43,7 @@ class DockerEngine:
         Raises DockerError if it fails, or takes longer than `timeout` seconds.
         """
         try:
-            done = subprocess.run(self.command(*arguments), input=stdin, capture_output=True, timeout=timeout)
+            result = subprocess.run(self.command(*arguments), input=stdin, capture_output=True, timeout=timeout)
         except subprocess.TimeoutExpired as error:
             raise DockerError(
                 f"no answer within {timeout:.0f} s",
@@ -51,10 +51,10 @@ class DockerEngine:
                 fix="check whether the Docker engine still works: docker info",
             ) from error
 
-        if done.returncode:
-            lines = done.stderr.decode(errors="replace").strip().splitlines()
+        if result.returncode:
+            lines = result.stderr.decode(errors="replace").strip().splitlines()
             raise DockerError(lines[-1] if lines else "failed", where=f"docker {arguments[0]}")
-        return done.stdout.decode(errors="replace").rstrip("\n")
+        return result.stdout.decode(errors="replace").rstrip("\n")
 
     def share_of_cpu(self) -> list[str]:
         """Return the docker options that give a container as much CPU time as two ordinary processes get.
@@ -69,8 +69,8 @@ class DockerEngine:
 
     def answers(self) -> bool:
         """Return whether the engine answers `docker info`."""
-        done = subprocess.run(self.command("info"), capture_output=True)
-        return done.returncode == 0
+        result = subprocess.run(self.command("info"), capture_output=True)
+        return result.returncode == 0
 
     def exec(
         self, container: str, argv: Sequence[str], *, stdin: bytes | None = None, timeout: float = 600

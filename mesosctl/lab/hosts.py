@@ -110,8 +110,8 @@ class Lab:
         """Stop hosts as a power cut would. Their outgoing packets are dropped first, so other hosts only see
         silence.
         """
-        mute = ("iptables", "--table", "raw", "--insert", "OUTPUT", "--jump", "DROP")
-        each([self.host(name) for name in names], lambda host: self._if_running("exec", host, *mute))
+        drop_outgoing = ("iptables", "--table", "raw", "--insert", "OUTPUT", "--jump", "DROP")
+        each([self.host(name) for name in names], lambda host: self._if_running("exec", host, *drop_outgoing))
         self.stop(*names)
 
     def start(self, *names: str) -> None:
@@ -128,16 +128,16 @@ class Lab:
 
         Earlier cuts stay in place.
         """
-        near, far = {self.host(name) for name in left}, {self.host(name) for name in right}
-        if both := near & far:
-            raise UsageError(f"{min(host.name for host in both)} is on both sides of the partition")
+        left_hosts, right_hosts = {self.host(name) for name in left}, {self.host(name) for name in right}
+        if on_both_sides := left_hosts & right_hosts:
+            raise UsageError(f"{min(host.name for host in on_both_sides)} is on both sides of the partition")
 
         cuts = self.cuts()
-        for host in near:
-            cuts[host.name] = sorted({*cuts.get(host.name, ()), *(other.name for other in far)})
-        for host in far:
-            cuts[host.name] = sorted({*cuts.get(host.name, ()), *(other.name for other in near)})
-        self._apply(near | far, cuts)
+        for host in left_hosts:
+            cuts[host.name] = sorted({*cuts.get(host.name, ()), *(other.name for other in right_hosts)})
+        for host in right_hosts:
+            cuts[host.name] = sorted({*cuts.get(host.name, ()), *(other.name for other in left_hosts)})
+        self._apply(left_hosts | right_hosts, cuts)
 
     def heal(self) -> None:
         """Remove all network cuts, so that all hosts reach each other again."""

@@ -118,12 +118,12 @@ def down(name: str) -> bool:
         docker = running_engine()
         exists = docker is not None and name in _names(docker)
         if docker:
-            mine = f"label={LABEL}={name}"
-            if containers := docker.run("ps", "--all", "--quiet", "--filter", mine).split():
+            label_filter = f"label={LABEL}={name}"
+            if containers := docker.run("ps", "--all", "--quiet", "--filter", label_filter).split():
                 docker.run("rm", "--force", "--volumes", *containers)
-            if volumes := docker.run("volume", "ls", "--quiet", "--filter", mine).split():
+            if volumes := docker.run("volume", "ls", "--quiet", "--filter", label_filter).split():
                 docker.run("volume", "rm", "--force", *volumes)
-            if networks := docker.run("network", "ls", "--quiet", "--filter", mine).split():
+            if networks := docker.run("network", "ls", "--quiet", "--filter", label_filter).split():
                 docker.run("network", "rm", *networks)
             if docker == OWN and not _names(docker):
                 stop_own_engine()
@@ -139,10 +139,10 @@ def _create(
 
     Raises RefusedError if the kernel's inotify limit does not allow `count` more hosts.
     """
-    others = len(docker.run("ps", "--quiet", "--filter", f"label={LABEL}").splitlines())
-    if others + count > host_limit():
+    running_hosts = len(docker.run("ps", "--quiet", "--filter", f"label={LABEL}").splitlines())
+    if running_hosts + count > host_limit():
         raise RefusedError(
-            f"the kernel's {MAX_INOTIFY} allows {host_limit()} lab hosts, and {others} are already running",
+            f"the kernel's {MAX_INOTIFY} allows {host_limit()} lab hosts, and {running_hosts} are already running",
             fix="sysctl -w fs.inotify.max_user_instances=1024 allows more",
         )
 
@@ -156,10 +156,13 @@ def _create(
     state.remove()
     public_key = state.public_key()
     network = _create_network(docker, name)
-    base = network.network_address + FIRST_ADDRESS
+    first_address = network.network_address + FIRST_ADDRESS
     hosts = [
         LabHost(
-            name=f"h{number + 1}", address=str(base + number), container=f"mesosctl-{name}-h{number + 1}", running=True
+            name=f"h{number + 1}",
+            address=str(first_address + number),
+            container=f"mesosctl-{name}-h{number + 1}",
+            running=True,
         )
         for number in range(count)
     ]
@@ -172,23 +175,23 @@ def _create(
 
     host_keys = {}
     for host in hosts:
-        read = ["sh", "-c", "cut -d ' ' -f 1,2 /etc/ssh/ssh_host_*_key.pub"]
-        host_keys[host.name] = docker.run("exec", host.container, *read).splitlines()
-    known = [f"{host.name},{host.address} {key}\n" for host in hosts for key in host_keys[host.name]]
-    state.write(state.known_hosts, "".join(known))
+        read_host_keys = ["sh", "-c", "cut -d ' ' -f 1,2 /etc/ssh/ssh_host_*_key.pub"]
+        host_keys[host.name] = docker.run("exec", host.container, *read_host_keys).splitlines()
+    known_hosts_lines = [f"{host.name},{host.address} {key}\n" for host in hosts for key in host_keys[host.name]]
+    state.write(state.known_hosts, "".join(known_hosts_lines))
     addresses = {host.name: host.address for host in hosts}
     state.write(state.inventory, inventory_text(name, addresses, host_keys, state.key))
     return Lab(name=name, image=kind, hosts=tuple(hosts), docker=docker, state=state, release=str(release))
 
 
 def _run_host(
-    docker: DockerEngine, lab: str, host: LabHost, of_lab: Mapping[str, str], tag: str, public_key: str
+    docker: DockerEngine, lab: str, host: LabHost, lab_labels: Mapping[str, str], tag: str, public_key: str
 ) -> None:
     """Create and start the container of a host.
 
     It gets all available capabilities, its own control groups, and a volume for the Docker engine that runs inside it.
     """
-    labels = {**of_lab, f"{LABEL}.host": host.name, f"{LABEL}.address": host.address}
+    labels = {**lab_labels, f"{LABEL}.host": host.name, f"{LABEL}.address": host.address}
     volume = f"type=volume,source={host.container},target=/var/lib/docker,volume-label={LABEL}={lab}"
 
     docker.run(
@@ -230,28 +233,30 @@ def _write_hosts_file(docker: DockerEngine, host: LabHost) -> None:
 
 def _existing(lab: Lab, count: int, kind: ImageKind, release: str) -> Lab:
     """Return an existing lab if it is complete, matches the request and all its hosts run. Else raise RefusedError."""
-    remove = f"remove it with: mesosctl lab down --name {lab.name}"
+    removal_advice = f"remove it with: mesosctl lab down --name {lab.name}"
     if not lab.state.inventory.exists():
-        raise RefusedError(f"the lab {lab.name} was started but not finished", fix=remove)
+        raise RefusedError(f"the lab {lab.name} was started but not finished", fix=removal_advice)
     if (len(lab.hosts), lab.image, lab.release) != (count, kind, release):
         what = f"the lab {lab.name} exists, with {len(lab.hosts)} {lab.image} hosts of {lab.release}"
-        raise RefusedError(what, fix=f"choose another --name for the new one, or {remove}")
-    if off := [host.name for host in lab.hosts if not host.running]:
-        start = f"switch them on with: mesosctl lab start --name {lab.name} {' '.join(off)}"
-        raise RefusedError(f"the lab {lab.name} exists, and {', '.join(off)} of its hosts are off", fix=start)
+        raise RefusedError(what, fix=f"choose another --name for the new one, or {removal_advice}")
+    if stopped_hosts := [host.name for host in lab.hosts if not host.running]:
+        start_advice = f"switch them on with: mesosctl lab start --name {lab.name} {' '.join(stopped_hosts)}"
+        raise RefusedError(
+            f"the lab {lab.name} exists, and {', '.join(stopped_hosts)} of its hosts are off", fix=start_advice
+        )
     return lab
 
 
 def _lab(docker: DockerEngine, name: str) -> Lab:
     """Return the lab with this name, as the labels and states of its containers describe it."""
-    form = "\t".join(
+    row_format = "\t".join(
         [
             "{{.Names}}",
             "{{.State}}",
             *(f'{{{{.Label "{LABEL}.{key}"}}}}' for key in ("host", "address", "image", "release")),
         ]
     )
-    rows = docker.run("ps", "--all", "--filter", f"label={LABEL}={name}", "--format", form).splitlines()
+    rows = docker.run("ps", "--all", "--filter", f"label={LABEL}={name}", "--format", row_format).splitlines()
 
     hosts, images, releases = [], [], []
     for container, status, host, address, image, release in (row.split("\t") for row in rows):

@@ -65,9 +65,9 @@ def _load(lab: Lab, source: str, image: str, host: LabHost) -> None:
     ):
         if save.stdout:
             save.stdout.close()
-        said = load.communicate()[1].decode(errors="replace").strip()
+        error_output = load.communicate()[1].decode(errors="replace").strip()
 
     if save.returncode or load.returncode:
-        raise DockerError(said or "could not be saved", where=f"image {image} on {host.name}")
+        raise DockerError(error_output or "could not be saved", where=f"image {image} on {host.name}")
     if source != image:
         lab.docker.run("exec", host.container, "docker", "tag", source, image)

@@ -109,10 +109,10 @@ class AptRoot(PackageRoot):
 
     def needed(self, packages: Sequence[str]) -> set[Download]:
         fix = "are these the right names for this release?"
-        told = self._output([*APT, "--print-uris", "install", *packages], fix=fix)
-        matches = re.findall(r"^'[^']+' (\S+) (\d+)\b", told, re.MULTILINE)
-        here = {path.name: path.stat().st_size for path in self._archives.glob("*.deb")}
-        return {Download(file, int(size)) for file, size in matches if here.get(file) != int(size)}
+        output = self._output([*APT, "--print-uris", "install", *packages], fix=fix)
+        matches = re.findall(r"^'[^']+' (\S+) (\d+)\b", output, re.MULTILINE)
+        downloaded_sizes = {path.name: path.stat().st_size for path in self._archives.glob("*.deb")}
+        return {Download(file, int(size)) for file, size in matches if downloaded_sizes.get(file) != int(size)}
 
     def fetch(self, packages: Sequence[str], progress: Progress) -> None:
         self._download([*APT, "--download-only", "install", *packages], progress)
@@ -155,9 +155,9 @@ class AptRoot(PackageRoot):
         A version that the lists no longer contain is missing from the result.
         """
         names = [f"{name}={version}" for name, version in map(_identity, paths)]
-        told = self._run(["apt-cache", "show", *names])
+        result = self._run(["apt-cache", "show", *names])
         records = {}
-        for stanza in told.stdout.split("\n\n"):
+        for stanza in result.stdout.split("\n\n"):
             record = dict(re.findall(r"^([A-Za-z0-9-]+): (.*)$", stanza, re.MULTILINE))
             if record:
                 records[record["Package"], record["Version"]] = record
@@ -181,7 +181,7 @@ class AptRoot(PackageRoot):
 
     def _reasons(self, output: str) -> Iterable[str]:
         errors = re.findall(r"^(?:E|W): (.+)$|^( \S+ : .+)$", output, re.MULTILINE)
-        return (first or second for first, second in errors)
+        return (message or unmet_dependency for message, unmet_dependency in errors)
 
 
 def _identity(path: Path) -> tuple[str, str]:

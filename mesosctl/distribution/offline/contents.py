@@ -139,15 +139,15 @@ class Pieces(io.RawIOBase):
 
     def readinto(self, buffer: memoryview) -> int:  # type: ignore[override]
         """Fill `buffer` from the range that contains the current position, and return the number of bytes read."""
-        before = 0
+        range_start = 0
         for offset, size in self._ranges:
-            if self._at < before + size:
-                self._file.seek(offset + self._at - before)
-                data = self._file.read(min(len(buffer), before + size - self._at))
+            if self._at < range_start + size:
+                self._file.seek(offset + self._at - range_start)
+                data = self._file.read(min(len(buffer), range_start + size - self._at))
                 buffer[: len(data)] = data
                 self._at += len(data)
                 return len(data)
-            before += size
+            range_start += size
         return 0
 
     def close(self) -> None:
@@ -176,10 +176,10 @@ class OfflineBundle:
         """Open a tar stream that contains only these members. It is read directly from the bundle."""
         ranges = []
         for name in names:
-            begin, content = self.places[name]
+            header_offset, content_offset = self.places[name]
             # tar pads each member to whole blocks, so round up.
             blocks = -(-self.manifest.files[name].size // tarfile.BLOCKSIZE)
-            ranges.append((begin, content - begin + blocks * tarfile.BLOCKSIZE))
+            ranges.append((header_offset, content_offset - header_offset + blocks * tarfile.BLOCKSIZE))
         return io.BufferedReader(Pieces(self.path, ranges))
 
     def system(self, os: str, architecture: str) -> TargetSystem | None:
@@ -268,10 +268,10 @@ def write(path: Path, manifest: BundleManifest, files: Mapping[str, Path]) -> Of
             replacing(path) as target,
             tarfile.open(fileobj=target, mode="w", format=tarfile.PAX_FORMAT) as archive,
         ):
-            summed = {name: _file(source) for name, source in sorted(files.items())}
-            text = msgspec.json.format(msgspec.json.encode(msgspec.structs.replace(manifest, files=summed)))
+            entries = {name: _file(source) for name, source in sorted(files.items())}
+            text = msgspec.json.format(msgspec.json.encode(msgspec.structs.replace(manifest, files=entries)))
             archive.addfile(_member(MANIFEST, len(text)), io.BytesIO(text))
-            for name, file in summed.items():
+            for name, file in entries.items():
                 with files[name].open("rb") as content:
                     archive.addfile(_member(name, file.size), content)
     except OSError as error:

@@ -86,9 +86,9 @@ class BundleMaker:
         for system in self.systems:
             root = self._roots[system.folder]
             size = sum(download.size for download in self.downloads[system.folder])
-            arrived = partial(_arrived, tell, f"packages of {system.name}", root.arrived(), size)
+            report_progress = partial(_arrived, tell, f"packages of {system.name}", root.arrived(), size)
             for names in root.installations():
-                root.fetch(names, arrived)
+                root.fetch(names, report_progress)
             files |= {f"{system.folder}/{name}": path for name, path in root.index().items()}
 
         for declared in self.tarballs():
@@ -103,11 +103,11 @@ class BundleMaker:
             files[name] = packed.path
             runtimes.append(BundledRuntime(file=name, version=__version__, **asdict(platform)))
 
-        saved: list[BundledImage] = []
+        saved_images: list[BundledImage] = []
         for name in self.images:
             tell(f"image {name}", 0, 0)
             image, path = images.fetch(name, ARCHITECTURES[self.systems[0].architecture], self.folder)
-            saved.append(image)
+            saved_images.append(image)
             files[image.file] = path
 
         manifest = BundleManifest(
@@ -116,28 +116,28 @@ class BundleMaker:
             cluster=self.cluster.name,
             systems=tuple(self.systems),
             runtimes=tuple(runtimes),
-            images=tuple(saved),
+            images=tuple(saved_images),
             format=max(FORMATS[system.manager] for system in self.systems),
         )
         return manifest, files
 
     def _check_repo_files(self) -> None:
         """Raise UsageError unless there is exactly one RHEL-family system with `--repo` files, or neither of them."""
-        names = sorted({system.os for system in self.systems if system.manager == "dnf"})
-        if len(names) > 1:
+        rhel_systems = sorted({system.os for system in self.systems if system.manager == "dnf"})
+        if len(rhel_systems) > 1:
             raise UsageError(
-                f"a bundle can have only one system of the RHEL family, not {' and '.join(names)}",
+                f"a bundle can have only one system of the RHEL family, not {' and '.join(rhel_systems)}",
                 fix="make one for each, with --os, and install them with --bundle and --limit",
             )
 
-        if names and not self.repo_files:
+        if rhel_systems and not self.repo_files:
             raise UsageError(
-                f"the repositories of {names[0]} are not known",
+                f"the repositories of {rhel_systems[0]} are not known",
                 fix="copy the files that define BaseOS and AppStream from /etc/yum.repos.d on a host, "
                 "and pass each with --repo FILE",
             )
 
-        if self.repo_files and not names:
+        if self.repo_files and not rhel_systems:
             raise UsageError(
                 "--repo applies only to the RHEL family", fix="leave it out: apt uses this machine's mirrors"
             )
@@ -162,9 +162,9 @@ class BundleMaker:
         return list(platforms)
 
 
-def _arrived(tell: Tell, what: str, before: int, size: int, now: int) -> None:
+def _arrived(tell: Tell, what: str, bytes_before: int, size: int, bytes_now: int) -> None:
     """Report how many of `size` bytes this run has downloaded. Earlier downloads are not counted."""
-    tell(what, now - before, size)
+    tell(what, bytes_now - bytes_before, size)
 
 
 def make(maker: BundleMaker, path: Path, tell: Tell) -> OfflineBundle:

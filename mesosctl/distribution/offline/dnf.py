@@ -64,8 +64,8 @@ class DnfRoot(PackageRoot):
 
         self._installation = self._work / "root"
         if VARIABLES.is_dir():
-            not_ours = shutil.ignore_patterns("releasever", "arch", "basearch")
-            shutil.copytree(VARIABLES, self._installation / "etc/dnf/vars", ignore=not_ours)
+            skip_platform_variables = shutil.ignore_patterns("releasever", "arch", "basearch")
+            shutil.copytree(VARIABLES, self._installation / "etc/dnf/vars", ignore=skip_platform_variables)
 
     def installations(self) -> list[Sequence[str]]:
         """Return all packages as one group, because some rpm dependencies apply only if another package is
@@ -81,8 +81,8 @@ class DnfRoot(PackageRoot):
         )
 
     def needed(self, packages: Sequence[str]) -> set[Download]:
-        here = self._present()
-        return {download for download in self._resolve(packages) if download.file not in here}
+        downloaded = self._present()
+        return {download for download in self._resolve(packages) if download.file not in downloaded}
 
     def fetch(self, packages: Sequence[str], progress: Progress) -> None:
         self._resolve(packages)
@@ -95,42 +95,42 @@ class DnfRoot(PackageRoot):
         Returns the packages and the index by their file names in the bundle. The index is a tar archive of `repodata`,
         including the signing keys. An rpm with an invalid signature is deleted, and MesosctlError is raised.
         """
-        here, flat = self._present(), self._work / "repository"
-        shutil.rmtree(flat, ignore_errors=True)
-        flat.mkdir()
+        downloaded, repository_dir = self._present(), self._work / "repository"
+        shutil.rmtree(repository_dir, ignore_errors=True)
+        repository_dir.mkdir()
 
         files: dict[str, Path] = {}
         for name in sorted({download.file for downloads in self._resolved.values() for download in downloads}):
-            if name not in here:
+            if name not in downloaded:
                 raise MesosctlError("dnf did not fetch this package", where=name, fix="run this again")
-            if self._run(self._rpm("--define=_pkgverify_level all", "--checksig", str(here[name]))).returncode:
-                here[name].unlink()
+            if self._run(self._rpm("--define=_pkgverify_level all", "--checksig", str(downloaded[name]))).returncode:
+                downloaded[name].unlink()
                 raise MesosctlError(
                     "the signature is not valid; the file was deleted", where=name, fix="run this again"
                 )
-            files[name] = here[name]
-            (flat / name).symlink_to(here[name])
+            files[name] = downloaded[name]
+            (repository_dir / name).symlink_to(downloaded[name])
 
         fix = f"remove {self._root}, and run this again"
         options = ("--no-database", "--changelog-limit=0", "--general-compress-type=gz")
-        self._output(["createrepo_c", *options, str(flat)], fix=fix)
+        self._output(["createrepo_c", *options, str(repository_dir)], fix=fix)
         keys = self._output(self._rpm("--query", "--queryformat=%{DESCRIPTION}\n", "gpg-pubkey"), fix=fix)
-        (flat / "repodata/keys.asc").write_text(keys)
+        (repository_dir / "repodata/keys.asc").write_text(keys)
 
         index = self._work / self._system.index
         with tarfile.open(index, "w") as archive:
-            archive.add(flat / "repodata", "repodata")
+            archive.add(repository_dir / "repodata", "repodata")
         return {index.name: index, **files}
 
     def _resolve(self, packages: Sequence[str]) -> set[Download]:
         """Return every rpm that dnf would download to install `packages`. The result is cached."""
         key = tuple(packages)
         if key not in self._resolved:
-            done = self._run(self._dnf("--assumeno", "install", *packages))
-            downloads = transaction(done.stdout)
+            result = self._run(self._dnf("--assumeno", "install", *packages))
+            downloads = transaction(result.stdout)
             if not downloads:
                 fix = "check the names, and pass --repo for each repository of the release: BaseOS and AppStream"
-                raise self._failure(done.stderr, fix)
+                raise self._failure(result.stderr, fix)
             self._resolved[key] = downloads
         return self._resolved[key]
 

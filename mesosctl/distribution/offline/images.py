@@ -75,16 +75,16 @@ def _variant(name: str, architecture: str) -> tuple[tuple[str, ...], str]:
     name alone is tried first. Raises MesosctlError if the engine has no variant for the architecture.
     """
     platform = ("--platform", f"linux/{architecture}")
-    present = ""
+    other_architecture = ""
     for selection in ((name,), (*platform, name)):
         command = ["docker", "image", "inspect", "--format", "{{.Architecture}} " + LAYERS, *selection]
         built_for, _, layers = subprocess.run(command, capture_output=True, text=True).stdout.strip().partition(" ")
         if built_for == architecture:
             return selection, layers
-        present = present or built_for
+        other_architecture = other_architecture or built_for
 
     raise MesosctlError(
-        f"is for {present or 'another architecture'}, and the hosts are {architecture}",
+        f"is for {other_architecture or 'another architecture'}, and the hosts are {architecture}",
         where=name,
         fix=f"docker pull {' '.join(platform)} {name}",
     )
@@ -92,5 +92,5 @@ def _variant(name: str, architecture: str) -> tuple[tuple[str, ...], str]:
 
 def _docker(*arguments: str) -> str:
     """Run a docker command. Return an empty string if it succeeds, and otherwise the last line of its error output."""
-    done = subprocess.run(["docker", *arguments], capture_output=True, text=True)
-    return (done.stderr.strip().splitlines() or ["failed"])[-1] if done.returncode else ""
+    result = subprocess.run(["docker", *arguments], capture_output=True, text=True)
+    return (result.stderr.strip().splitlines() or ["failed"])[-1] if result.returncode else ""

@@ -107,10 +107,10 @@ class PackageRoot(ABC):
 
     def _output(self, command: Sequence[str], *, fix: str) -> str:
         """Run a command and return its standard output. If it fails, raise an error that has `fix` as its advice."""
-        done = self._run(command)
-        if done.returncode:
-            raise self._failure(done.stderr + done.stdout, fix)
-        return done.stdout
+        result = self._run(command)
+        if result.returncode:
+            raise self._failure(result.stderr + result.stdout, fix)
+        return result.stdout
 
     def _download(self, command: Sequence[str], progress: Progress) -> None:
         """Run a download command, and report the downloaded bytes to `progress` until it exits.
