@@ -1,4 +1,9 @@
-"""The facts that hosts report. Components receive them and never ask a host (`mesosctl.engine.gather` does)."""
+"""Defines `Facts`: what a host reports about itself before mesosctl plans any change to it.
+
+`mesosctl.engine.gather` runs the shell scripts of this package on each host, and the Python modules next to them parse
+the output. The components, which decide what a host must have installed, get the result and never query a host
+themselves.
+"""
 
 from __future__ import annotations
 
@@ -23,16 +28,16 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class PackageFacts:
-    """The effect on other packages of installing the missing ones. `operations.package_removals` asks for it."""
+    """How installing the missing packages would affect other packages. `operations.package_removals` gathers it."""
 
     removed: tuple[str, ...] = ()
     """Installed packages that would be removed."""
     removed_for: tuple[str, ...] = ()
-    """The packages to be installed that exclude or replace them."""
+    """The packages to be installed that conflict with or replace those in `removed`."""
     upgraded: tuple[str, ...] = ()
     """Installed packages that would get a newer version."""
     unforeseen: tuple[str, ...] = ()
-    """Packages that cannot be judged, because the host's package lists do not have them."""
+    """Packages whose effect is unknown, because they are not in the host's package lists."""
 
 
 @frozen()
@@ -55,7 +60,7 @@ class Mount:
 
 @frozen(kw_only=True)
 class Facts:
-    """The facts of one host. Those in `extras` are gathered only on demand."""
+    """The facts of one host. The fields that `extras.Extra` lists are gathered only on demand."""
 
     os_id: str
     """ID of os-release: debian, ubuntu, rocky…"""
@@ -82,23 +87,23 @@ class Facts:
     mounts: Mapping[str, Mount] = field(default_factory=dict)
     """The file systems of the directories that mesosctl and the services write to, by directory."""
     sudo_logs_input: bool = False
-    """sudo records what the login sends to root's programs."""
+    """Whether sudo logs the input that the login sends to root's programs."""
     clock: float = 0.0
-    """Seconds that the host's clock is ahead of the control machine's, at least."""
+    """The least number of seconds by which the host's clock is ahead of the control machine's."""
     clock_uncertainty: float = 0.0
-    """By how many seconds it may be further ahead: the time between the question and the host's answer."""
+    """The seconds by which the clock may be further ahead. This is the time that the host took to answer."""
     load_per_cpu: float = 0.0
-    """The load average of the last minute, divided by the number of processors. Only the preflight check asks."""
+    """The load average of the last minute, divided by the number of processors. Only the preflight check gathers it."""
     time_synchronised: bool | None = None
     """None if unknown."""
     pythons: tuple[tuple[str, str], ...] = ()
-    """Real path and version of each python3 on PATH, the one called just so first."""
+    """The real path and the version of each Python 3 on PATH. The one named exactly `python3` comes first."""
     offered_python: str = ""
-    """The package of Python that the run's bundle contains, if the system has several."""
+    """The Python package in the run's offline bundle, if the operating system has several to choose from."""
     missing_programs: frozenset[str] = frozenset()
-    """Those of `tasks.packages.tools.PROGRAMS` that are not installed."""
+    """The programs in `tasks.packages.tools.PROGRAMS` that are not installed."""
     needrestart: bool = False
-    """needrestart is installed, which restarts services after their libraries were upgraded."""
+    """Whether needrestart is installed, which restarts services after their libraries were upgraded."""
     hardening: frozenset[str] = frozenset()
     """`fips` and `fapolicyd`, if they are on."""
     libc: str = ""
@@ -111,36 +116,45 @@ class Facts:
     memory_cgroup: bool = True
     """False if the cgroup controller for memory is missing or read-only."""
     clusterd: bool = False
-    """The package of Clusterd is installed."""
+    """Whether the package of Clusterd is installed."""
     homes: Mapping[str, str] = field(default_factory=dict)
     """Home directories by user name."""
     groups: Mapping[str, str] = field(default_factory=dict)
-    """Login group by user name; one that is missing is called as the user."""
+    """The login group of each user. For a user who is not listed, the group has the user's name."""
     listeners: tuple[ListeningPort, ...] = ()
     names: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """Addresses of the cluster's names as this host resolves them, none if it cannot."""
+    """The addresses to which this host resolves the names of the cluster's hosts. Empty for a name that does not
+    resolve.
+    """
     port_probes: Mapping[tuple[str, int], str] = field(default_factory=dict)
-    """The results of connections to other hosts' (address, port): `open`, `refused`, `silent` (no answer in time) or
-    `unreachable`."""
+    """The result of connecting to each (address, port) on other hosts.
+
+    It is `open`, `refused`, `silent` (no answer in time) or `unreachable`.
+    """
     sources: Mapping[str, str] = field(default_factory=dict)
-    """Addresses of package sources with their download errors, "" if there is none."""
+    """The download error for the address of each package source, or "" if the download worked."""
     unoffered_packages: tuple[str, ...] = ()
-    """Those that none of the host's repositories has: from EPEL, or a pattern for the modules of its kernel."""
+    """The needed packages that none of the host's repositories has.
+
+    Each is a package from EPEL, or a pattern for the modules of the host's kernel.
+    """
     time_service: str = ""
     """The unit of the time service and its state, e.g. `chronyd active`, "" if none is installed."""
     certificates: tuple[Expiry, ...] = ()
     replaced_python: str = ""
     """The interpreter of the installed runtime, if it no longer works."""
     cloud_init_hosts: bool = False
-    """cloud-init rewrites /etc/hosts at every boot."""
+    """Whether cloud-init rewrites /etc/hosts at every boot."""
     container: bool = False
-    """The host is a container: its clock is that of the machine that it runs on."""
+    """Whether the host is a container, and so uses the clock of the machine that it runs on."""
     lock: str = ""
-    """The lock that a run holds or left: `RUN MACHINE EXPIRY PID OWNER`, see resources/lock.sh."""
+    """The lock that a run of mesosctl holds or has left behind, as `RUN MACHINE EXPIRY PID OWNER` (see
+    resources/lock.sh).
+    """
     docker_unit_files: tuple[str, ...] = ()
     """/etc/sysconfig/docker, if docker.service reads that file and it sets a proxy."""
     files: Mapping[str, str] = field(default_factory=dict)
-    """Present content of the files that a component merges into (Maven's settings.xml)."""
+    """The current content of the files into which a component merges its settings, such as Maven's settings.xml."""
     installed_packages: frozenset[str] = frozenset()
     """Names of OS packages that are known to be installed. Empty until mesosctl has enabled a service there."""
     uploads: frozenset[str] = frozenset()
@@ -148,19 +162,19 @@ class Facts:
     releases: frozenset[tuple[str, str]] = frozenset()
     """Path and SHA-256 of the archives that are unpacked already."""
     upgrading: bool = False
-    """An upgrade has begun, and has not reached all hosts yet."""
+    """Whether an upgrade has begun, and has not reached all hosts yet."""
     can_roll_back: bool = False
-    """It keeps the version from before an upgrade."""
+    """Whether the host still has the version from before an upgrade."""
     enabled: frozenset[str] = frozenset()
     """The services that mesosctl has enabled, whatever the host's roles are now."""
     started: frozenset[str] = frozenset()
-    """Those that it has started, even if they were stopped since."""
+    """The services that mesosctl has started, even if they were stopped since."""
     running: frozenset[str] = frozenset()
-    """Those of the enabled ones that run now, as systemd says."""
+    """The enabled services that are running now, according to systemd."""
     has_proxy_ca: bool = False
-    """mesosctl has put an authority of a proxy into the trust store."""
+    """Whether mesosctl has added a proxy's CA certificate to the trust store."""
     offline: bool = False
-    """It was installed from a bundle, because it reaches no package source."""
+    """Whether the host was installed from an offline bundle, because it reaches no package source."""
     disks: Mapping[str, DiskFacts] = field(default_factory=dict)
     """The declared data disks of an agent, and its work_dir, by path."""
     docker_engine: DockerFacts = field(default_factory=DockerFacts)
@@ -168,7 +182,7 @@ class Facts:
     network: NetworkFacts = field(default_factory=NetworkFacts)
     ownership: OwnershipFacts = field(default_factory=OwnershipFacts)
     occupants: tuple[Occupant, ...] = ()
-    """What is in the places that `bootstrap` would take, and is not ours."""
+    """The files, directories and listeners of other programs that are in the way of `bootstrap`."""
     proxy: ProxyFacts = field(default_factory=ProxyFacts)
     root_login: RootLogin = field(default_factory=RootLogin)
     proxy_files: ProxyFiles = field(default_factory=ProxyFiles)
@@ -186,7 +200,7 @@ class Facts:
 
 
 def assumed(family: str) -> Facts:
-    """Facts of an ordinary host of a family (`debian` or `redhat`), for rendering without hosts."""
+    """Return the facts of a typical host of a family (`debian` or `redhat`), to render files without a real host."""
     if family == "redhat":
         return Facts(
             os_id="rocky",

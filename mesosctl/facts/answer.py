@@ -1,4 +1,8 @@
-"""The output of a read-only program on a host: lines `NONCE KEY VALUE`."""
+"""Collects the values that a read-only shell program prints on a host, for example to report facts.
+
+The program prints lines of the form `NONCE KEY VALUE`, and finally the key `end`. The nonce is a random word that sets
+these lines apart from anything else that the login prints.
+"""
 
 from __future__ import annotations
 
@@ -10,10 +14,10 @@ class PrintedValues:
         self._prefix = f"{nonce} "
         self._values: dict[str, list[str]] = {}
         self.complete = False
-        """The program ran to its end."""
+        """Whether the program ran to its end."""
 
     def line(self, line: str) -> None:
-        """Takes one line of the program's output; lines without the nonce are noise of the login."""
+        """Record one line of the program's output. A line without the nonce comes from the login, and is ignored."""
         if not line.startswith(self._prefix):
             return
         key, _, value = line[len(self._prefix) :].partition(" ")
@@ -22,17 +26,17 @@ class PrintedValues:
         self._values.setdefault(key, []).append(value)
 
     def first(self, key: str) -> str:
-        """The first value of a key, stripped, or ""."""
+        """Return the first value of a key without surrounding whitespace, or "" if there is none."""
         return self._values.get(key, [""])[0].strip()
 
     def all(self, key: str) -> list[str]:
         return self._values.get(key, [])
 
     def pairs(self, key: str) -> list[tuple[str, str]]:
-        """The values of a key, each cut at its first blank."""
+        """Return the values of a key, each split in two at its first space."""
         pairs = [value.strip().partition(" ") for value in self.all(key)]
         return [(first, second) for first, _, second in pairs]
 
     def metrics(self) -> dict[str, float]:
-        """Metrics of the host's services, by name."""
+        """Return the metrics that were printed for the host's services, by name."""
         return {name: float(value) for name, value in self.pairs("metric")}

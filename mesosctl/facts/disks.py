@@ -1,4 +1,8 @@
-"""Facts about the data disks that the inventory declares for an agent. `facts/disks.sh` collects them."""
+"""Facts about the data disks that the inventory declares for a Mesos agent.
+
+`facts/disks.sh` collects them on the host. `mesosctl.engine.gather` calls `variables` for that script's input, and
+`read` to parse its output.
+"""
 
 from __future__ import annotations
 
@@ -11,18 +15,18 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class DiskFacts:
-    """A directory, which need not exist yet."""
+    """The facts about one disk's directory, which need not exist yet."""
 
     size: int = 0
-    """Megabytes of its file system."""
+    """The size in MB of the file system that the directory is, or will be, on."""
     is_mounted: bool = False
-    """It is a mount point."""
+    """Whether the directory is a mount point."""
     foreign: tuple[str, ...] = ()
-    """The first few entries of a MOUNT disk that no agent of this host has used."""
+    """The first few entries on a disk of the type `mount`, if the host's agent has not used that disk before."""
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
-    """The shell variables that `facts/disks.sh` reads."""
+    """Return the shell variables that `facts/disks.sh` reads."""
     agent = cluster.agent(host)
     disks = agent.disks if host.has(Role.AGENT) else ()
     return {
@@ -33,7 +37,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def read(answer: PrintedValues) -> Mapping[str, DiskFacts]:
-    """The disks and the agent's work_dir, by path; nothing if the agent has no disks."""
+    """Return the facts of each disk and of the agent's work_dir, by path. It is empty if the agent has no disks."""
     disks = {}
     for line in answer.all("disk_size"):
         blocks, block_size, path = line.split(" ", 2)

@@ -1,4 +1,8 @@
-"""Facts about the Docker engine of a host. `facts/docker.sh` collects them."""
+"""Facts about the Docker engine of a host: how it was installed, how it is configured, and whether it runs.
+
+`facts/docker.sh` collects them on the host. `mesosctl.engine.gather` calls `variables` for that script's input, and
+`read` to parse its output.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,9 @@ class AptSource(NamedTuple):
 
 @frozen(kw_only=True)
 class DockerFacts:
-    """Facts about the Docker engine of a host. Without an installed engine `path` is "", and the rest means nothing."""
+    """The facts about a host's Docker engine. If none is installed, `path` is "", and the fields about it mean
+    nothing.
+    """
 
     path: str = ""
     """Path of dockerd."""
@@ -30,43 +36,47 @@ class DockerFacts:
     """Package that the engine belongs to: docker.io, docker-ce, moby-engine, snap …; "" if it belongs to none."""
     package_version: str = ""
     ours: bool = False
-    """mesosctl installed that package."""
+    """Whether mesosctl installed that package."""
     service: str = "docker"
     """The engine's unit, without the suffix."""
     client: str = ""
     """The `docker` command, "" if there is none."""
     running: bool = False
-    """The process of the daemon exists."""
+    """Whether the daemon's process exists."""
     restarting: bool = False
-    """An earlier run restarted it, and did not see it come up."""
+    """Whether an earlier run of mesosctl restarted the daemon, and did not see it come up."""
     version: str = ""
     """Version of the running daemon, "" if it does not respond."""
     live_restore: bool | None = None
-    """Containers survive a restart of the daemon; None if it does not answer."""
+    """Whether containers survive a restart of the daemon. None if the daemon does not respond."""
     has_own_live_restore: bool = False
-    """mesosctl has written that setting into daemon.json, to stay."""
+    """Whether mesosctl has written live-restore into daemon.json permanently."""
     swarm: bool = False
-    """The daemon is a member of a swarm, which excludes live-restore."""
+    """Whether the daemon is a member of a swarm, which rules out live-restore."""
     config: str = "/etc/docker/daemon.json"
     """The daemon's configuration file, which need not exist."""
     settings: str | None = None
-    """Content of that file; None if it does not exist, or if nothing needs it: live-restore is already on, and
-    mesosctl manages no mirrors."""
+    """The content of that file, or None if it does not exist.
+
+    It is also None if mesosctl does not need it, because live-restore is already on and it manages no mirrors.
+    """
     own_mirrors: tuple[str, ...] | None = None
     """The registry mirrors that mesosctl has added to that file; None if it has no record of any."""
     has_mirror_flag: bool = False
-    """The daemon has `--registry-mirror` on its command line."""
+    """Whether the daemon has `--registry-mirror` on its command line."""
     containers: tuple[str, ...] = ()
     """The running containers, by the id of their Mesos task or by name; empty if live-restore is already on."""
     sources: tuple[AptSource, ...] = ()
     """Package sources of Docker's repository, except mesosctl's own."""
     uses_centos_8_folder: bool = False
-    """The host's docker-ce.repo points to the folder linux/centos/8 of Docker's repository."""
+    """Whether the host's docker-ce.repo points to the folder linux/centos/8 of Docker's repository."""
     separate_client: bool = False
-    """The distribution's docker.io leaves the client to the package docker-cli. A host without package lists cannot
-    tell."""
+    """Whether the distribution ships the client in the package docker-cli, and not in docker.io.
+
+    This cannot be detected on a host without package lists.
+    """
     podman: bool = False
-    """No engine is installed, and `docker` is a command of Podman."""
+    """Whether no engine is installed, and `docker` is a command of Podman."""
 
     @property
     def description(self) -> str:
@@ -77,7 +87,7 @@ class DockerFacts:
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
-    """The shell variables that `facts/docker.sh` reads."""
+    """Return the shell variables that `facts/docker.sh` reads."""
     repository = cluster.docker.repository.partition("://")[2].rstrip("/")
     return {
         "docker_repository": f"{repository}/linux/" if host.has(Role.AGENT) else "",
@@ -86,11 +96,12 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def read(answer: PrintedValues) -> DockerFacts:
-    """The facts in a host's answer."""
+    """Parse the output of `facts/docker.sh`."""
     package, _, package_version = answer.first("docker_package").partition(" ")
     live_restore, swarm, version = [*answer.first("docker_info").split(), "", "", ""][:3]
     settings = answer.all("docker_settings")
     known = DockerFacts()
+
     return DockerFacts(
         path=answer.first("docker_path"),
         package=package,

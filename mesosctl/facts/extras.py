@@ -1,6 +1,7 @@
-"""The facts that cost a host extra work, and are gathered only for those who declare that they need them.
+"""Lists the facts about a host that are expensive to gather, and so are gathered only on request.
 
-Until then their fields hold a `NotGathered`, so that "nobody has looked" is never taken for "there is none".
+A command or check declares which `Extra` groups it needs. The fields of the other groups hold a `NotGathered`, which
+raises an error when it is used. That way, a fact that nobody has gathered is never mistaken for an empty one.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from mesosctl.facts import Facts
 
 
 class Extra(Enum):
-    """Facts that are gathered together. The values are their fields in `Facts`."""
+    """A group of facts that are gathered together. Each value lists the group's fields in `Facts`."""
 
     OCCUPANTS = ("occupants",)
     PACKAGES = ("packages",)
@@ -25,14 +26,15 @@ class Extra(Enum):
         *("cpus", "memory_mb", "disk_free_mb", "mounts", "container", "hardening", "java", "docker", "sources"),
         *("unoffered_packages", "time_synchronised", "time_service", "sudo_logs_input", "certificates", "lock"),
     )
-    """The rest of the preflight check, which explains no fault of a running cluster."""
+    """The other facts of the preflight check. Unlike those in PREFLIGHT, they explain no fault of a running cluster."""
 
     def is_in(self, facts: Facts) -> bool:
+        """Return whether this group has been gathered in `facts`."""
         return not isinstance(getattr(facts, self.value[0]), NotGathered)
 
 
 class NotGathered:
-    """Stands in for a fact that the host was not asked for. Any use is a bug, and raises RuntimeError."""
+    """A placeholder for a fact that was not gathered. Any use of it is a bug, and raises RuntimeError."""
 
     def __init__(self, name: str) -> None:
         self._name = name
@@ -47,6 +49,6 @@ _MISSING = {name: NotGathered(name) for extra in Extra for name in extra.value}
 
 
 def without(facts: Facts, *extras: Extra) -> Facts:
-    """Return the facts in which these extras cannot be read."""
+    """Return a copy of `facts` in which the fields of these groups hold `NotGathered`."""
     missing: dict[str, Any] = {name: _MISSING[name] for extra in extras for name in extra.value}
     return replace(facts, **missing)

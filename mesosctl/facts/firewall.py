@@ -1,4 +1,7 @@
-"""Facts about firewalld and ufw. `facts/firewall.sh` collects them."""
+"""Facts about a host's firewall, firewalld or ufw: whether it is active, and which TCP ports it opens to whom.
+
+`facts/firewall.sh` collects them on the host, and `mesosctl.engine.gather` calls `read` to parse its output.
+"""
 
 from __future__ import annotations
 
@@ -11,18 +14,22 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.support.frozen import frozen
 
 RUNTIME, PERMANENT, UFW = "runtime", "permanent", "ufw"
-"""Where rules are kept: firewalld's two configurations, and ufw's only one."""
+"""The "stores" in which rules are kept: firewalld's runtime and permanent configurations, and ufw's only one."""
 ANY_IPV4, ANY_IPV6 = "0.0.0.0/0", "::/0"
 
 _RICH_RULE = re.compile(r'rule family="ipv[46]" source address="([^"]+)" port port="([\d-]+)" protocol="tcp" accept')
 
 
 class FirewallRule(NamedTuple):
-    """Lets TCP connections in. Its fields, with blanks between them, are a line of the host's record."""
+    """A rule that admits TCP connections.
+
+    The host keeps a list of the rules that mesosctl has added. Each line there has these fields, separated by spaces.
+    """
 
     store: str
+    """RUNTIME, PERMANENT or UFW."""
     zone: str
-    """firewalld's; `-` for ufw."""
+    """The zone of firewalld, or `-` for ufw."""
     ports: str
     """`2181` or `31000-32000`."""
     source: str
@@ -38,35 +45,41 @@ class Zone(NamedTuple):
     sources: tuple[str, ...]
     services: tuple[str, ...] = ()
     ports: tuple[str, ...] = ()
-    """Like the services, open to everybody in the zone: `9090/tcp`, `5000-5100/udp`."""
+    """The ports that are open to everybody in the zone, as the services are: `9090/tcp`, `5000-5100/udp`."""
 
 
 @frozen(kw_only=True)
 class FirewallFacts:
-    """Except for `added`, they are only collected if mesosctl manages the firewall, and in the preflight check."""
+    """The state of a host's firewalls.
+
+    `added` is always collected. The other fields are collected only if mesosctl manages the firewall, and in the
+    preflight check.
+    """
 
     added: tuple[FirewallRule, ...] = ()
     """The rules that mesosctl has added, whether or not their firewall is active now."""
     present: frozenset[FirewallRule] = frozenset()
-    """The rules of this form in the active firewalls, whoever has added them."""
+    """All rules in the active firewalls that can be expressed as a `FirewallRule`, whoever has added them."""
     denied: frozenset[FirewallRule] = frozenset()
-    """Those of the present ones that ufw has with the opposite action. Adding them would replace the operator's."""
+    """The rules in `present` for which ufw denies or rejects connections. Adding one would replace the operator's
+    rule.
+    """
     zones: tuple[Zone, ...] = ()
     """Empty unless firewalld runs."""
     default_zone: str = "public"
     service_ports: tuple[tuple[str, str], ...] = ()
-    """The zones' services, with each of their TCP ports or ranges. Only in the preflight check."""
+    """Pairs of a zone's service and one of its TCP ports or ranges. Collected only in the preflight check."""
     devices: Mapping[str, str] = field(default_factory=dict)
     """The network interface of each of the host's addresses."""
     firewalld_error: str = ""
-    """Why a running firewalld could not be asked."""
+    """The error if firewalld is running but could not be queried."""
     ufw: bool = False
-    """It is active."""
+    """Whether ufw is active."""
     ufw_ipv6: bool = False
 
     @property
     def active(self) -> str:
-        """`firewalld`, `ufw`, both, or ""."""
+        """The names of the active firewalls: `firewalld`, `ufw`, `firewalld and ufw`, or ""."""
         names = []
         if self.zones or self.firewalld_error:
             names.append("firewalld")
@@ -76,10 +89,11 @@ class FirewallFacts:
 
 
 def read(answer: PrintedValues) -> FirewallFacts:
-    """The facts in a host's answer."""
+    """Parse the output of `facts/firewall.sh`."""
     zones, rich_rules = _firewalld(answer.all("firewalld"))
     ufw_rules = dict(_ufw(answer.all("ufw_rule")))
     records = (line.split() for line in answer.all("firewall_added"))
+
     return FirewallFacts(
         added=tuple(dict.fromkeys(FirewallRule(*words) for words in records if len(words) == 4)),
         present=frozenset((*rich_rules, *ufw_rules)),
@@ -95,7 +109,11 @@ def read(answer: PrintedValues) -> FirewallFacts:
 
 
 def _firewalld(lines: list[str]) -> tuple[tuple[Zone, ...], list[FirewallRule]]:
-    """Reads `firewall-cmd --list-all-zones`, first of the runtime and then of the permanent configuration."""
+    """Return the zones of the running firewalld, and the rules in both of its configurations.
+
+    `lines` is the output of `firewall-cmd --list-all-zones` for the runtime configuration, followed by the line
+    `%permanent` and the same output for the permanent one.
+    """
     settings: dict[str, dict[str, tuple[str, ...]]] = {}
     rules, store, zone = [], RUNTIME, ""
     for line in lines:
@@ -108,6 +126,7 @@ def _firewalld(lines: list[str]) -> tuple[tuple[Zone, ...], list[FirewallRule]]:
         elif store == RUNTIME:
             key, _, value = line.strip().partition(":")
             settings.setdefault(zone, {})[key] = tuple(value.split())
+
     zones = tuple(
         Zone(
             name=name,
@@ -123,7 +142,10 @@ def _firewalld(lines: list[str]) -> tuple[tuple[Zone, ...], list[FirewallRule]]:
 
 
 def _ufw(lines: list[str]) -> Iterator[tuple[FirewallRule, str]]:
-    """Reads the lines `ACTION PROTOCOL PORT DESTINATION SOURCE_PORT SOURCE DIRECTION` of ufw's files."""
+    """Yield each incoming TCP rule in ufw's files, with its action.
+
+    The lines have the form `ACTION PROTOCOL PORT DESTINATION SOURCE_PORT SOURCE DIRECTION`.
+    """
     for line in lines:
         match line.partition(" comment=")[0].split():
             case [action, "tcp", ports, "0.0.0.0/0" | "::/0", "any", source, "in"] if not action.startswith("route:"):

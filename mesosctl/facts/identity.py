@@ -1,4 +1,8 @@
-"""Facts about the cluster that a host belongs to. `facts/identity.sh` and `facts/authorities.sh` collect them."""
+"""Facts that show which cluster a host belongs to: its recorded name and servers, and the CAs that it trusts.
+
+Safety checks use them to notice when an inventory lists a host of another cluster. `facts/identity.sh` and
+`facts/authorities.sh` collect them on the host, and `read` parses their output.
+"""
 
 from __future__ import annotations
 
@@ -12,35 +16,41 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class ClusterRecord:
-    """What a host has written down about its cluster."""
+    """What mesosctl has stored on every host about the cluster that it belongs to."""
 
     id: str = ""
-    """That of the cluster's record; "" if an earlier release has written the file."""
+    """The id from the full cluster record, which the servers keep. It is "" if an earlier release wrote this host's
+    file.
+    """
     name: str
     servers: tuple[str, ...]
     """The addresses of the ZooKeeper servers and masters."""
     addresses: tuple[str, ...]
     """Every address that the host itself has had in this cluster."""
     zookeeper: ZooKeeperIds = ZooKeeperIds()
-    """Only servers record them."""
+    """The ids of the current and the retired ZooKeeper servers. Only servers store them."""
     edition: int = 1
-    """As in the cluster's record, which an Ansible role on an agent cannot see, and an earlier release may rewrite."""
+    """The edition of the inventory's defaults that the cluster uses.
+
+    It is repeated from the full cluster record, because an Ansible role on an agent cannot see that, and an earlier
+    release may rewrite it.
+    """
 
 
 @frozen(kw_only=True)
 class IdentityFacts:
     record: ClusterRecord | None = None
-    """None on a new host, and on one that an earlier release has set up."""
+    """None on a new host, and on one that an earlier release has set up without such a record."""
     followed: tuple[str, ...] = ()
-    """The addresses at which its agent and its Marathon look for the leading master."""
+    """The addresses at which the host's agent and Marathon look for the leading master."""
     agents: tuple[str, ...] = ()
     """On a master, the addresses of all agents."""
     authorities: tuple[Authority, ...] = ()
-    """Those made by mesosctl that it trusts, the one in use first."""
+    """The certificate authorities made by mesosctl that the host trusts. The one in use comes first."""
 
 
 def read(answer: PrintedValues) -> IdentityFacts:
-    """The facts in a host's answer."""
+    """Parse the output of `facts/identity.sh` and `facts/authorities.sh`."""
     edition = answer.first("cluster_edition")
     record = ClusterRecord(
         id=answer.first("cluster_id"),
@@ -50,6 +60,7 @@ def read(answer: PrintedValues) -> IdentityFacts:
         zookeeper=_zookeeper_ids(answer),
         edition=int(edition) if edition.isdecimal() else 1,
     )
+
     return IdentityFacts(
         record=record if record.name else None,
         followed=tuple(address for text in answer.all("mesos_follows") for address in addresses_in(text)),
@@ -67,6 +78,6 @@ def _zookeeper_ids(answer: PrintedValues) -> ZooKeeperIds:
 
 
 def addresses_in(text: str) -> list[str]:
-    """The addresses in `HOST:PORT,HOST:PORT`, which may be a part of a URL."""
+    """Return the hosts in a list such as `HOST:PORT,HOST:PORT`, which may be part of a `zk://` URL."""
     servers = text.strip().removeprefix("zk://").rpartition("@")[2].partition("/")[0]
     return [re.sub(r":\d+$", "", server).strip("[]") for server in servers.split(",") if server]

@@ -1,7 +1,10 @@
-"""Facts about the Mesos and Marathon of a host: their configuration and data. `facts/mesos.sh` collects them.
+"""Facts about the Mesos master, Mesos agent and Marathon on a host: their current configuration and data.
 
-They describe the present configuration, which is found through the services' start scripts, because the inventory may
-declare another prefix by now.
+Safety checks compare them with the inventory, to refuse changes that would lose tasks or data. `facts/mesos.sh`
+collects them. It finds the configuration through the services' start scripts, because the inventory may declare another
+prefix by now. `variables` supplies that script's input, and `read` parses its output.
+
+"Bundled" means the Mesos-compatible runtime that comes with mesosctl, as opposed to Apache Mesos.
 """
 
 from __future__ import annotations
@@ -46,32 +49,32 @@ class Configured:
     runtime: str = ""
     """`bundled` or `apache`, "" if the program no longer exists."""
     started: bool = False
-    """Whether the service may have run; for an agent, whether it has."""
+    """For an agent, whether it has run. For the other services, whether they may have."""
     flags: Mapping[str, str] = field(default_factory=dict)
-    """Those of `MESOS_FLAGS` or `MARATHON_FLAGS` that are set, and the variables that turn TLS on."""
+    """The flags in `MESOS_FLAGS` or `MARATHON_FLAGS` that are set, and the variables that turn TLS on."""
     zookeeper: tuple[str, ...] = ()
-    """The servers that keep its state, as `address:port`; none without ZooKeeper."""
+    """The ZooKeeper servers that keep the service's state, as `address:port`. Empty if it uses no ZooKeeper."""
     zk_path: str = ""
     login: str = ""
     """SHA-256 of `user:password` for ZooKeeper, "" without a login."""
     masters_path: str = ""
     """The path in ZooKeeper where an agent or Marathon looks for the masters."""
     rejected: bool = False
-    """The agent keeps exiting because these flags are not those that it has registered with."""
+    """Whether the agent keeps exiting because these flags differ from those with which it registered."""
 
 
 @frozen(kw_only=True)
 class LoginFacts:
-    """What a host has to do with the credential that all agents shared in earlier releases."""
+    """Whether a host still depends on the credential that all agents shared in earlier releases."""
 
     accepts_shared: bool = False
-    """Its master accepts it."""
+    """Whether the host's master accepts the shared credential."""
     uses_shared: bool = False
-    """Its agent registers with it."""
+    """Whether the host's agent registers with the shared credential."""
     uses_own: bool = False
-    """Its agent registers with a credential of its own."""
+    """Whether the host's agent registers with a credential of its own."""
     rollback_needs_shared: bool = False
-    """It would accept or use it after a rollback."""
+    """Whether the host would accept or use the shared credential after a rollback."""
 
 
 @frozen(kw_only=True)
@@ -79,17 +82,19 @@ class MesosFacts:
     """Facts about the Mesos and Marathon of a host: their configuration and data."""
 
     master: Configured | None = None
-    """None if the host does not have the role; likewise the next two."""
+    """None if the host does not have this role. The same goes for `agent` and `marathon`."""
     agent: Configured | None = None
     marathon: Configured | None = None
     logins: LoginFacts = LoginFacts()
     users: Users = ()
     """The host's copy of the cluster's users."""
     secret_keys: SecretKeys = field(default=(), repr=False)
-    """The keys with which its Marathon encrypts the secrets of apps."""
+    """The keys with which the host's Marathon encrypts the secrets of apps."""
     data: frozenset[str] = frozenset()
-    """Paths of the masters' registries, in the work_dir in place and in the declared one: `…/registry` of the bundled
-    runtime, `…/replicated_log` of Apache Mesos."""
+    """The paths of the master's registries that exist, in the current work_dir and in the declared one.
+
+    The bundled runtime has `…/registry`, and Apache Mesos has `…/replicated_log`.
+    """
     masters: tuple[str, ...] = ()
     """The addresses of all masters, from the host's start scripts."""
     registered_as: str = ""
@@ -97,24 +102,28 @@ class MesosFacts:
     tasks: tuple[str, ...] = ()
     """Ids of the tasks that run on the agent, from its checkpoints."""
     grouped: tuple[str, ...] = ()
-    """Those of them that share an executor: tasks of pods, and of frameworks with their own executors."""
+    """The tasks that share an executor: those of pods, and of frameworks with their own executors."""
     owners: Mapping[str, str] = field(default_factory=dict)
     """The id of each task's framework."""
     recovery_timeouts: Mapping[str, float] = field(default_factory=dict)
-    """How many seconds each task outlasts its agent. Apache Mesos and releases before 0.6 do not record that."""
+    """For each task, the seconds that it survives without its agent. Apache Mesos and releases before 0.6 do not record
+    it.
+    """
     frameworks: Mapping[str, str] = field(default_factory=dict)
     """The names of the bundled agent's frameworks, by id."""
     volume_paths: tuple[str, ...] = ()
     """The persistent volumes in the agent's work_dir."""
     volume_roles: frozenset[str] = frozenset()
-    """The roles that they are reserved for."""
+    """The roles for which those volumes are reserved."""
     trash_paths: tuple[str, ...] = ()
-    """The destroyed ones that it still keeps there."""
+    """The destroyed volumes that the agent still keeps in its work_dir."""
     reserved_paths: tuple[str, ...] = ()
     """If the agent has data disks, the paths in its checkpoint of reservations and volumes."""
     present: Mapping[str, str] = field(default_factory=dict)
-    """The runtime of the programs in the declared places that are not of a release by mesosctl, by program; "" for one
-    that is missing."""
+    """For each program, the runtime that is installed at the declared location, or "" if the program is missing.
+
+    Programs that belong to a release installed by mesosctl are not listed.
+    """
     unread: tuple[str, ...] = ()
     """Configuration files that cannot be read."""
     installed: frozenset[str] = frozenset()
@@ -124,8 +133,11 @@ class MesosFacts:
     homes: tuple[str, ...] = ()
     """Every `marathon.home` that the host has had."""
     strangers: Mapping[str, str] = field(default_factory=dict)
-    """Masters, agents and Marathons that mesosctl did not install and that use the declared port, by service: process
-    id and unit. Their service replaces them, and starts even if they have ended meanwhile."""
+    """The process id and unit of each master, agent or Marathon that uses a declared port but is not mesosctl's, by
+    service.
+
+    mesosctl's own service replaces such a process, and is started even if that process has exited in the meantime.
+    """
     packages: tuple[str, ...] = ()
     """The OS packages that mesosctl has installed, for whatever role."""
 
@@ -140,7 +152,7 @@ class MesosFacts:
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
-    """The shell variables that `facts/mesos.sh` reads."""
+    """Return the shell variables that `facts/mesos.sh` reads."""
     return {
         "mesos_prefix": cluster.mesos.prefix,
         "mesos_master_dir": cluster.mesos.master.work_dir,
@@ -153,10 +165,11 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def read(answer: PrintedValues) -> MesosFacts:
-    """The facts in a host's answer."""
+    """Parse the output of `facts/mesos.sh`."""
     records = _installed(answer)
     folders = _above(records, r"/mesos-(?:master|agent)-env\.sh")
     names = (re.sub(r".*/|\.service$", "", record) for record in records)
+
     return MesosFacts(
         master=_configured(answer, "mesos-master"),
         agent=_configured(answer, "mesos-agent"),
@@ -187,7 +200,10 @@ def read(answer: PrintedValues) -> MesosFacts:
 
 
 def _installed(answer: PrintedValues) -> list[str]:
-    """The services, units and start scripts of components in the manifest, whatever the host's roles are now."""
+    """Return the services, unit files and start scripts that mesosctl has installed, whatever the host's roles are now.
+
+    They come from the manifest, the list that each host keeps of what mesosctl has done there.
+    """
     component = re.compile(rf"({answer.first('components')})(\.service|-env\.sh)?$")
     start_file = re.compile(r"/etc/(systemd/system|init\.d)/|/(mesos-(master|agent)-env\.sh|bin/start-marathon)$")
     files = filter(start_file.search, answer.all("recorded"))
@@ -195,7 +211,7 @@ def _installed(answer: PrintedValues) -> list[str]:
 
 
 def _above(paths: list[str], name: str) -> tuple[str, ...]:
-    """The folders of those paths that end with a name, each once."""
+    """Return the part before `suffix_pattern` of each path that ends with it, without duplicates."""
     return tuple(dict.fromkeys(match[1] for path in paths if (match := re.fullmatch(f"(/.*){name}", path))))
 
 
@@ -203,17 +219,21 @@ def _users(answer: PrintedValues) -> Users:
     try:
         return parse_users(answer.first("mesos_users"))
     except ValueError:
-        return ()  # a missing or damaged copy is written again
+        # A missing or damaged copy counts as empty, and is written again.
+        return ()
 
 
 def _configured(answer: PrintedValues, program: str) -> Configured | None:
+    """Return the current configuration of `mesos-master`, `mesos-agent` or `marathon`, or None if the host has none."""
     known = dict(answer.pairs("mesos_program"))
     if program not in known:
         return None
+
     zookeeper_text = dict(answer.pairs("mesos_zk")).get(program, "")
     place, _, login = zookeeper_text.partition(" ")
     servers, slash, path = place.partition("/")
     checkpoint = answer.first("mesos_checkpoint") if program == "mesos-agent" else ""
+
     return Configured(
         runtime=checkpoint or known[program],
         started=program in answer.all("mesos_started"),
@@ -227,7 +247,10 @@ def _configured(answer: PrintedValues, program: str) -> Configured | None:
 
 
 def _flags(answer: PrintedValues, program: str) -> dict[str, str]:
-    """Mesos turns the variable's name into lower case; those of libprocess stay as they are."""
+    """Return the flags that a master or an agent gets from environment variables.
+
+    `MESOS_WORK_DIR` becomes `work_dir`, as it does in Mesos. The variables of libprocess keep their names.
+    """
     pairs = (text.partition("=") for name, text in answer.pairs("mesos_flag") if name == program)
     return {
         name if name.startswith("LIBPROCESS_") else name[len("MESOS_") :].lower(): value.strip()
@@ -236,6 +259,6 @@ def _flags(answer: PrintedValues, program: str) -> dict[str, str]:
 
 
 def _marathon_flags(answer: PrintedValues) -> dict[str, str]:
-    """From the lines of its start script, each a flag and its value as a shell reads them."""
+    """Return the flags in Marathon's start script, in which each line has a flag and its shell-quoted value."""
     lines = (line.removesuffix('"$@"').rstrip("\\ ") for line in answer.all("marathon_flag"))
     return {words[0]: "".join(words[1:]) for line in lines if (words := shlex.split(line))}

@@ -1,4 +1,9 @@
-"""Facts about the addresses and routes of a host. `facts/network.sh` collects them."""
+"""Facts about a host's network: its addresses, its routes, and how it resolves the names of other hosts.
+
+mesosctl uses them to find the address at which the hosts reach each other, and a free network for Docker's bridge.
+`facts/network.sh` collects them. `variables` supplies that script's input, and `read` parses its output. A host's
+"entry" is the name or address by which the inventory lists it.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +26,7 @@ _RTF_GATEWAY = 0x2
 _INTERNAL_DEVICE = re.compile(r"lo|docker.*|br-[0-9a-f]{12}|(veth|virbr|lxcbr|lxdbr|cni|podman|mesos-).*")
 """Devices that lead only to the host's own containers and virtual machines."""
 _END_OF_ANSWER = "0.0.0.1"
-"""getent prints nothing for an unknown name, so each name is followed by this address, which it repeats."""
+"""A marker between getent's answers. getent prints nothing for an unknown name, but always echoes this address."""
 
 
 class Interface(NamedTuple):
@@ -44,11 +49,11 @@ class IpRoute(NamedTuple):
     network: IPv4Network
     device: str
     direct: bool
-    """The network is on the link, not behind a gateway."""
+    """Whether the network is on the link, and not behind a gateway."""
 
 
 class LocalNameServer(NamedTuple):
-    """Another program's socket at the port of DNS."""
+    """A socket of another program on the DNS port."""
 
     address: str
     program: str
@@ -56,29 +61,47 @@ class LocalNameServer(NamedTuple):
 
 @frozen(kw_only=True)
 class NetworkFacts:
-    """Facts about the addresses and routes of a host. Peers and settings are collected only for Docker's
-    bridge: on agents, before the engine starts and in the preflight check."""
+    """The addresses and routes of a host.
+
+    `peers`, `daemon_json` and `bridge_flags` are needed only for Docker's bridge. They are collected only on agents,
+    before the engine starts and in the preflight check.
+    """
 
     machine: str = ""
-    """The same for all logins to one running machine, and different for its clones; "" if unknown."""
+    """An id that is equal for all logins to one running machine, and differs between its clones. It is "" if
+    unknown.
+    """
     interfaces: tuple[Interface, ...] = ()
-    """Only that of its entry if the login arrived there, and none without the program `ip`."""
+    """The host's addresses.
+
+    If the login arrived at the address that is the host's entry, that may be the only one listed. The others can be
+    found only if the program `ip` is installed.
+    """
     login_address: str = ""
-    """The own address at which the login arrived."""
+    """The host's own address at which the SSH login arrived."""
     lookups: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The addresses that the host finds for the entries that are names: its own, the servers', and on a server all.
-    With its own entry it also looks up its host name."""
+    """The addresses to which the host resolves the entries that are names.
+
+    Every host looks up its own entry and those of the servers, and a server looks up all entries. A host that looks up
+    its own entry also looks up its host name.
+    """
     routes: tuple[IpRoute, ...] = ()
-    """Without the default route."""
+    """The IPv4 routes, except for the default route."""
     peers: tuple[IPv4Address, ...] = ()
-    """Addresses that only the host knows: of the proxies that the inventory gives by name and, before the engine
-    starts, of its name servers and open connections."""
+    """Addresses that Docker's bridge must not hide, and that only the host knows.
+
+    They are those of the proxies that the inventory gives by name. Before the engine starts, they also include the
+    host's name servers and the peers of its open connections.
+    """
     daemon_json: str | None = None
-    """The settings of an engine that is not running; None without that file."""
+    """The content of daemon.json if the Docker engine is not running, or None without that file."""
     bridge_flags: bool = False
-    """The command line of that engine may configure the bridge."""
+    """Whether the command line of that engine may configure the bridge."""
     name_servers: tuple[LocalNameServer, ...] = ()
-    """Collected on hosts with names. Those at a single address are known only in the preflight check."""
+    """Other DNS servers, on hosts that serve the cluster's DNS names.
+
+    Those that listen on a single address are collected only in the preflight check.
+    """
 
     @property
     def addresses(self) -> tuple[str, ...]:
@@ -86,7 +109,7 @@ class NetworkFacts:
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
-    """The shell variables that `facts/network.sh` reads."""
+    """Return the shell variables that `facts/network.sh` reads."""
     bridged = host.has(Role.AGENT) and cluster.docker.source != "none"
     own_name = _names((host,))
     others = _names_of_all(cluster) if host.is_server else _names_of_servers(cluster)
@@ -112,17 +135,21 @@ def _names_of_servers(cluster: Cluster) -> tuple[str, ...]:
 
 
 def _names(hosts: Iterable[Host]) -> tuple[str, ...]:
-    """The entries that a name server may know. It would only take long to deny an alias again."""
+    """Return the entries of these hosts that a name server may know.
+
+    Addresses are left out. So are aliases that are known not to resolve, because looking them up would only be slow.
+    """
     unknown_to_others = (AddressKind.FOUND, AddressKind.GIVEN)
     resolvable = (host for host in hosts if not (host.place and host.place.kind in unknown_to_others))
     return tuple(host.entry for host in resolvable if not is_address(host.entry))
 
 
 def read(answer: PrintedValues) -> NetworkFacts:
-    """The facts in a host's answer."""
+    """Parse the output of `facts/network.sh`."""
     settings = answer.all("daemon_json")
-    # four words for each connection, the last of them the peer's address and port
+    # There are four words for each connection. The last of them is the peer's address and port.
     connected = dict.fromkeys(peer.rpartition(":")[0] for peer in answer.first("connections").split()[3::4])
+
     return NetworkFacts(
         machine=answer.first("machine"),
         interfaces=tuple(map(_interface, answer.all("address"))),
@@ -137,14 +164,17 @@ def read(answer: PrintedValues) -> NetworkFacts:
 
 
 def _interface(line: str) -> Interface:
-    """`ADDRESS[/LENGTH] [DEVICE]`."""
+    """Parse a line of the form `ADDRESS[/LENGTH] [DEVICE]`."""
     network, _, device = line.strip().partition(" ")
     ip, _, length = network.partition("/")
     return Interface(device, ip, int(length) if length else ip_address(ip).max_prefixlen)
 
 
 def _lookups(names: list[str], words: list[str]) -> dict[str, tuple[str, ...]]:
-    """Read the words that `getent ahosts` printed. If it ran out of time, the last names are missing."""
+    """Return the addresses of each name, from the words that `getent ahosts` printed.
+
+    If getent ran out of time, the last names are missing.
+    """
     answers: list[tuple[str, ...]] = []
     addresses: list[str] = []
     for address, kind in pairwise(words):
@@ -159,7 +189,7 @@ def _lookups(names: list[str], words: list[str]) -> dict[str, tuple[str, ...]]:
 
 
 def _name_server(line: str) -> LocalNameServer:
-    """From `ss`: the local address and port, and users:(("name",pid=1,fd=3))."""
+    """Parse a socket as `ss` prints it: the local address and port, and then `users:(("name",pid=1,fd=3))`."""
     local, _, users = line.partition(" ")
     process = re.search(r'"([^"]*)",pid=(\d+)', users)
     program = f"{process[1]} (process {process[2]})" if process else "another program"
@@ -167,7 +197,9 @@ def _name_server(line: str) -> LocalNameServer:
 
 
 def ipv4(text: str) -> IPv4Address | None:
-    """The IPv4 address that a text is, also as `ss` prints it for a socket of both families."""
+    """Return the IPv4 address in a text, or None. It accepts `[::ffff:10.0.0.1]`, as `ss` prints for dual-stack
+    sockets.
+    """
     try:
         return IPv4Address(text.strip().strip("[]").removeprefix("::ffff:"))
     except ValueError:
@@ -175,10 +207,13 @@ def ipv4(text: str) -> IPv4Address | None:
 
 
 def _routes(lines: list[str]) -> Iterator[IpRoute]:
-    """Read `DEVICE DESTINATION MASK FLAGS` of /proc/net/route, whose addresses are in little-endian hexadecimal."""
+    """Parse lines `DEVICE DESTINATION MASK FLAGS` from /proc/net/route, whose addresses are little-endian
+    hexadecimal.
+    """
     for line in lines:
         device, destination, mask, flags = line.split()
         length = int(mask, 16).bit_count()
-        if length and device != "*":  # neither the default route, nor one that only rejects
+        # Skip the default route, and routes that only reject packets.
+        if length and device != "*":
             network = IPv4Network((bytes.fromhex(destination)[::-1], length), strict=False)
             yield IpRoute(network, device, direct=not int(flags, 16) & _RTF_GATEWAY)

@@ -1,6 +1,8 @@
-"""What on a host is mesosctl's by record, and what else is in the places that a run would take.
+"""Facts about which files and ports on a host belong to mesosctl, and what else is in its way.
 
-`facts/ownership.sh` collects the records. The occupants take a second program (`mesosctl.engine.claim_conflicts`).
+Safety checks use them so that a run never overwrites another program's files or takes its ports. `facts/ownership.sh`
+reports what the host's manifest, the list of mesosctl's changes, records as mesosctl's. An "occupant" is something else
+in a place that a run would use. `mesosctl.engine.claim_conflicts` finds those with a second program.
 """
 
 from __future__ import annotations
@@ -11,7 +13,7 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class ForeignFile:
-    """A unit or configuration file that the run would replace."""
+    """A unit or configuration file that is not mesosctl's, and that the run would replace."""
 
     service: str
     path: str
@@ -19,14 +21,14 @@ class ForeignFile:
 
 @frozen(kw_only=True)
 class ForeignDirectory:
-    """A directory for a service's data or logs that is not empty."""
+    """A directory that a service would use for its data or logs, and that is not empty."""
 
     service: str
     path: str
     key: str
-    """The key of the inventory that sets it."""
+    """The inventory key that sets the directory."""
     data: tuple[str, ...] = ()
-    """Entries of the kind that the service writes: it would take them for its own."""
+    """The entries of the kind that the service writes, which it would mistake for its own."""
     others: tuple[str, ...] = ()
     """The first few of all other entries."""
     is_writable: bool = True
@@ -35,7 +37,7 @@ class ForeignDirectory:
 
 @frozen(kw_only=True)
 class ForeignListener:
-    """A process that listens on a service's port."""
+    """Another program's process that listens on a service's port."""
 
     service: str
     port: int
@@ -44,7 +46,7 @@ class ForeignListener:
     holder: str
     """The name of the process, and its unit if it has one."""
     is_replaceable: bool = False
-    """It runs the same program as the service, which can start in its place."""
+    """Whether the process runs the same program as the service, so that the service can start in its place."""
 
 
 Occupant = ForeignFile | ForeignDirectory | ForeignListener
@@ -52,7 +54,7 @@ Occupant = ForeignFile | ForeignDirectory | ForeignListener
 
 @frozen(kw_only=True)
 class OwnershipFacts:
-    """What on a host is mesosctl's."""
+    """The files and ports on a host that belong to mesosctl."""
 
     paths: frozenset[str] = frozenset()
     """The files and directories in the host's manifest."""
@@ -63,7 +65,7 @@ class OwnershipFacts:
 
 
 def read(answer: PrintedValues) -> OwnershipFacts:
-    """The facts in a host's answer."""
+    """Parse the output of `facts/ownership.sh`."""
     return OwnershipFacts(
         paths=frozenset(answer.all("recorded")),
         own_ports=frozenset(map(int, answer.all("own_port"))),

@@ -1,5 +1,11 @@
-"""The proxy settings that a host has, which `facts/proxy.sh` collects; and what it finds out about the declared proxy
-when `mesosctl.inspection.proxy` asks it."""
+"""Facts about a host's HTTP proxy settings.
+
+`ProxyFiles` has the settings that are in the host's files now. `facts/proxy.sh` collects them, `variables` supplies
+that script's input, and `read` parses its output.
+
+`ProxyFacts` has the results of "trials", in which the host sends a test request through the inventory's proxy.
+`mesosctl.inspection.proxy` runs those.
+"""
 
 from __future__ import annotations
 
@@ -19,28 +25,28 @@ FILES = (
     "/etc/systemd/system/docker.service.d/http-proxy.conf",
     "/etc/mesos-container-proxy.json",
 )
-"""Our files that have the addresses with the login. Any of them may be switched off."""
+"""The files in which mesosctl writes the proxy's address and credentials. The inventory can turn each of them off."""
 
 _SERVER = re.compile(r"([A-Za-z0-9._-]+)(?::[0-9]+)?")
 
 
 class TrialResult(StrEnum):
-    """The outcomes of a trial. Of several for one proxy, the earliest in this list counts."""
+    """The result of a test request through a proxy. If one proxy has several, the earliest in this list counts."""
 
     REFUSED = "login-refused"
     UNSUPPORTED = "login-unsupported"
     """The proxy does not offer Basic authentication, so the password is neither right nor wrong."""
     ACCEPTED = "accepted"
     FORBIDDEN = "forbidden"
-    """The proxy forbids the address or the host. It may not have looked at the login."""
+    """The proxy forbids the address or the host. It may not have checked the credentials."""
     UNREACHABLE = "unreachable"
     UNTRIED = "untried"
-    """The host lacks a program for the trial."""
+    """The host lacks a program with which to send the request."""
 
 
 @frozen(kw_only=True)
 class ProxyTrial:
-    """How a proxy answered a request with the inventory's login."""
+    """How a proxy answered a test request with the inventory's credentials."""
 
     proxy: str
     result: TrialResult
@@ -50,7 +56,7 @@ class ProxyTrial:
 
 @frozen(kw_only=True)
 class ProxyOverride:
-    """A file that gives a tool another proxy or login than the inventory, and takes precedence."""
+    """A file that takes precedence over mesosctl's, and gives a tool another proxy or other credentials."""
 
     tool: str
     path: str
@@ -66,18 +72,18 @@ class ProxyFacts:
 
 @frozen(kw_only=True)
 class ProxyFiles:
-    """What the host's files say now."""
+    """The proxy settings that are in a host's files now."""
 
     settings: str = field(default="", repr=False)
-    """The lines of `FILES` that have a proxy's address and login, or the exceptions of login shells."""
+    """The lines of `FILES` that have a proxy's address and credentials, or the no-proxy list for login shells."""
     docker: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """Docker's drop-in, and our block in its file of variables, by path."""
+    """The content of Docker's systemd drop-in, and of mesosctl's block in Docker's environment file, by path."""
     apt_hosts: tuple[str, ...] = ()
     """The servers of apt's sources. Empty unless `no_proxy` has domains."""
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
-    """The shell variables that `facts/proxy.sh` reads."""
+    """Return the shell variables that `facts/proxy.sh` reads."""
     return {
         "proxy_files": " ".join(FILES),
         "proxy_sources": "1" if cluster.proxy.no_proxy.domains else "",
@@ -85,7 +91,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def read(answer: PrintedValues) -> ProxyFiles:
-    """The facts in a host's answer."""
+    """Parse the output of `facts/proxy.sh`."""
     servers = (_SERVER.fullmatch(server) for server in answer.all("apt_host"))
     return ProxyFiles(
         settings="\n".join(answer.all("proxy_line")),

@@ -1,4 +1,9 @@
-"""What a host remembers of its cluster. `facts/record.sh` collects it, and `mesosctl.tasks.record` judges it."""
+"""Facts about what a host stores of its cluster: the cluster record, passwords and certificates.
+
+The cluster record lists the cluster's members and their addresses. The servers keep copies of it, so that every control
+machine can learn it from them. `facts/record.sh` collects these files, `read` parses its output, and
+`mesosctl.tasks.record` evaluates the result.
+"""
 
 from __future__ import annotations
 
@@ -14,20 +19,22 @@ from mesosctl.support.frozen import frozen
 @frozen(kw_only=True)
 class RecordFacts:
     copy: Record | None = None
-    """A server's copy of the record."""
+    """The host's copy of the cluster record. Only servers have one."""
     passwords: str = field(default="", repr=False)
-    """A master's copy of the vault, without private keys."""
+    """A master's copy of the vault, which holds the cluster's secrets, without the private keys."""
     seeds: str = field(default="", repr=False)
-    """The file in which earlier releases keep revocations on a master."""
+    """The content of the file in which earlier releases keep revocations on a master."""
     held: Held = field(default_factory=Held)
+    """The certificates and keys that are installed on the host."""
     lost_hosts: tuple[str, ...] = ()
-    """The addresses that it does not answer."""
+    """The addresses of lost hosts, which this host blocks with blackhole routes."""
 
 
 def read(answer: PrintedValues) -> RecordFacts:
-    """The facts in a host's answer."""
+    """Parse the output of `facts/record.sh`."""
 
     def text(key: str) -> str:
+        """Return the content of the files that the script printed under a key, with `|` for each line end."""
         return "".join(answer.all(key)).replace("|", "\n")
 
     own = tuple(filter(None, map(text, ("pem_exporter", "pem_zookeeper", "pem_mesos"))))

@@ -1,6 +1,8 @@
-"""Whether sshd lets a master log in as root with the nodes' key, as the guide's start scripts do.
+"""Decides whether a host's sshd lets a master log in as root with the nodes' key.
 
-`check` and `verify` both judge by the output of `sshd -T`. The rules are those of sshd_config(5).
+The nodes' key is an SSH key that the masters hold. The install guide's start scripts use it to start services on the
+other hosts. `mesosctl check` and `verify` both run `sshd -T` on the host, and evaluate its output here by the rules of
+sshd_config(5).
 """
 
 from __future__ import annotations
@@ -19,20 +21,24 @@ QUESTION = """(
 		grep -E '^(permitrootlogin|pubkey|authenticationmethods|authorizedkeysfile|(allow|deny)(users|groups))'
 	echo "groups $(id -Gn root)"
 )"""
-"""A shell command that prints what `read` reads. The variable `master` has the client's address."""
+"""A shell command that prints the input for `parse_sshd_settings`. The variable `master` must hold the client's
+address.
+"""
 
 NODE_KEY_TYPE = "ssh-ed25519"
 
 
 @frozen()
 class RootLogin:
-    """The settings of sshd for a login of root. Without any, sshd did not answer, and nothing is known to refuse it."""
+    """sshd's settings for a login as root. If they are empty, sshd did not answer, and no obstacle is reported."""
 
     settings: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The values of each keyword, in lower case as sshd prints it. `groups` has root's groups."""
+    """The values of each keyword. Keywords are in lower case, as sshd prints them. The extra key `groups` has root's
+    groups.
+    """
 
     def obstacle(self, client: str, *, has_forced_command: bool) -> str:
-        """The setting that refuses the nodes' key from this address, "" if there is none."""
+        """Return the setting that refuses the nodes' key from the address `client`, or "" if none does."""
         return self._against_root(has_forced_command) or self._in_lists(client) or self._against_key()
 
     def _against_root(self, has_forced_command: bool) -> str:
@@ -41,6 +47,7 @@ class RootLogin:
         return f"PermitRootLogin {permit}" if is_refused else ""
 
     def _in_lists(self, client: str) -> str:
+        """Return why AllowUsers, DenyUsers, AllowGroups or DenyGroups refuses root, or "" if none does."""
         if any(_names_root(pattern, client, if_unknown=False) for pattern in self._values("denyusers")):
             return "DenyUsers has root"
         users = self._values("allowusers")
@@ -54,6 +61,7 @@ class RootLogin:
         return ""
 
     def _against_key(self) -> str:
+        """Return the setting that prevents a login with only an Ed25519 key, or "" if none does."""
         if self._values("pubkeyauthentication") == ("no",):
             return "PubkeyAuthentication no"
         if self._values("authorizedkeysfile") == ("none",):
@@ -77,7 +85,7 @@ class RootLogin:
 
 
 def read(lines: Iterable[str]) -> RootLogin:
-    """The settings in the output of `QUESTION`. sshd prints a line for each entry of a list."""
+    """Parse the output of `QUESTION`. sshd prints a separate line for each entry of a list."""
     settings: dict[str, tuple[str, ...]] = {}
     for line in lines:
         keyword, _, values = line.partition(" ")
@@ -86,7 +94,10 @@ def read(lines: Iterable[str]) -> RootLogin:
 
 
 def _names_root(pattern: str, client: str, *, if_unknown: bool) -> bool:
-    """Whether `USER` or `USER@SOURCES` stands for root at the client. Names cannot be compared with the sources."""
+    """Return whether a pattern `USER` or `USER@SOURCES` matches root when it connects from `client`.
+
+    If `client` is a name and not an address, it cannot be compared with the sources, and the result is `if_unknown`.
+    """
     user, _, sources = pattern.partition("@")
     if not matches("root", [user]):
         return False
@@ -101,7 +112,10 @@ def _names_root(pattern: str, client: str, *, if_unknown: bool) -> bool:
 
 
 def _as_pattern(source: str, address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> str:
-    """A network that contains the address becomes that address. Other sources are patterns already."""
+    """Return a source as a pattern, by replacing a network that contains `address` with that address.
+
+    Any other source is a pattern already.
+    """
     network = source.removeprefix("!")
     with suppress(ValueError):
         if address in ipaddress.ip_network(network):

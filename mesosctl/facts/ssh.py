@@ -1,4 +1,9 @@
-"""Facts about the SSH server of a host and the keys that open it. `facts/ssh.sh` collects them."""
+"""Facts about the SSH server of a host, and the keys that it accepts.
+
+An "operator key" is the key with which a control machine logs in. The "nodes' key" is the one that the masters hold to
+log in to the other hosts. `facts/ssh.sh` collects the facts. `variables` supplies that script's input, and `read`
+parses its output.
+"""
 
 from __future__ import annotations
 
@@ -19,21 +24,25 @@ class SshFacts:
     login: str = ""
     """The user who logged in and used sudo, "" for root."""
     port: int | None = None
-    """The port on which sshd listens; `ssh.port` if that is one of several. None if the login did not come by SSH."""
+    """The port on which sshd listens, or None if the login did not come by SSH. Of several ports, `ssh.port` is
+    preferred.
+    """
     has_client_drop_ins: bool = True
-    """On a master: the system's ssh_config includes the files of ssh_config.d."""
+    """On a master, whether the system's ssh_config includes the files in ssh_config.d."""
     authorized_keys: Mapping[str, str] = field(default_factory=dict)
     """The file from which sshd reads each user's keys; `none` if it reads none."""
     operator_keys: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The operators' keys in that file, one for each control machine that has bootstrapped the host, by user."""
+    """For each user, the operator keys in that file. There is one for each control machine that has bootstrapped the
+    host.
+    """
     has_node_key: bool = False
-    """The master holds a private half of the nodes' key."""
+    """Whether the host is a master that holds a private nodes' key."""
     node_key: Secret | None = None
-    """That private half; None if it is the control machine's own."""
+    """That private key, or None if it is the same as the one on the control machine."""
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
-    """The shell variables that `facts/ssh.sh` reads."""
+    """Return the shell variables that `facts/ssh.sh` reads."""
     private = cluster.keys.node_private
     content = f"{private.reveal().strip()}\n" if private else ""
     return {
@@ -45,10 +54,11 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def read(answer: PrintedValues) -> SshFacts:
-    """The facts in a host's answer."""
+    """Parse the output of `facts/ssh.sh`."""
     operators: dict[str, tuple[str, ...]] = {}
     for user, key in answer.pairs("operator_key"):
         operators[user] = (*operators.get(user, ()), key)
+
     node_key, port = answer.first("node_key"), answer.first("ssh_port")
     return SshFacts(
         login=answer.first("login"),

@@ -1,4 +1,8 @@
-"""Facts about a ZooKeeper server on a host, whoever installed it. `facts/zookeeper.sh` collects them."""
+"""Facts about the ZooKeeper server on a host, whether or not mesosctl installed it.
+
+They cover its configuration, its state and the content of its data directories, so that a change never loses data.
+`facts/zookeeper.sh` collects them. `variables` supplies that script's input, and `read` parses its output.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ _SERVER = re.compile(r"(\[[^\]]+\]|[^:;\[]+)(?::(\d+))?(?::(\d+))?")
 
 
 class Peer(NamedTuple):
-    """A `server.N` line: the server's address for the others."""
+    """A `server.N` line of zoo.cfg: the address and ports at which the other servers reach that one."""
 
     address: str
     peer_port: int
@@ -27,25 +31,25 @@ class Peer(NamedTuple):
 
 @frozen(kw_only=True)
 class DataDirectory:
-    """Content of a directory that the inventory or the present configuration names."""
+    """What is in a data directory that the inventory or the current configuration refers to."""
 
     path: str
     snapshots: bool = False
-    """There is a `version-2`, with or without snapshots."""
+    """Whether it has the subdirectory `version-2`, with or without snapshots in it."""
     logs: bool = False
-    """There are transaction logs."""
+    """Whether it has transaction logs."""
     commits: bool = False
-    """Clients have written data."""
+    """Whether clients have written data."""
     identity: str = ""
-    """The same for two paths of one directory; "" if it does not exist."""
+    """An id that is equal for two paths of the same directory. It is "" if the directory does not exist."""
     owner: str = ""
-    """USER:GROUP of its `version-2`, or of itself if it has none."""
+    """The `USER:GROUP` of its `version-2`, or of the directory itself if there is no `version-2`."""
     mount: str = ""
     """The mount point of its file system."""
     free_mb: int = 0
     myid: str = ""
     unread: str = ""
-    """Why it cannot be read, "" if it can, or is missing."""
+    """Why the directory cannot be read. It is "" if the directory is readable or missing."""
 
     @property
     def holds_data(self) -> bool:
@@ -53,7 +57,7 @@ class DataDirectory:
 
 
 class ZooKeeperProcess(NamedTuple):
-    """A running ZooKeeper server; "" for what could not be found out."""
+    """A running ZooKeeper server. A field is "" if it could not be determined."""
 
     pid: str
     unit: str
@@ -67,38 +71,48 @@ class ZooKeeperFacts:
     """Facts about a ZooKeeper server on a host, whoever installed it."""
 
     config: str = "absent"
-    """/etc/zookeeper/conf/zoo.cfg: `absent`, `read`, or `unreadable`, also if it names no data directory. If a server
-    that was set up elsewhere has the data that the inventory names, its file is read instead."""
+    """The state of /etc/zookeeper/conf/zoo.cfg: `absent`, `read` or `unreadable`.
+
+    A file without a data directory counts as unreadable. If a server with its configuration elsewhere uses the
+    inventory's data directory, that server's file is read instead.
+    """
     settings: Mapping[str, str] = field(default_factory=dict)
     """The settings of that file."""
     ours: bool = False
-    """mesosctl wrote that file."""
+    """Whether mesosctl wrote that file."""
     records: frozenset[str] = frozenset()
-    """Paths that mesosctl has created or replaced on the host, as far as they belong to ZooKeeper."""
+    """The paths belonging to ZooKeeper that mesosctl has created or replaced on the host."""
     started: bool = False
-    """mesosctl has started a server here, and not removed it since."""
+    """Whether mesosctl has started a server here, and has not removed it since."""
     pending: bool = False
-    """The server has not been restarted since its configuration was changed: an earlier run was interrupted."""
+    """Whether the server still needs a restart for a changed configuration, because an earlier run was interrupted."""
     mode: str = ""
-    """The server's state as it reports it: `leader`, `follower`, `observer`, `standalone`; `idle` while it is in no
-    ensemble; `unknown` if it may not tell; `silent` if it does not answer, for instance because it is stopped; ""
-    without a configuration."""
+    """The server's state.
+
+    It is `leader`, `follower`, `observer` or `standalone` as the server reports it, or `idle` while the server is in no
+    ensemble. It is `unknown` if the server is not allowed to report it, and `silent` if the server does not answer, for
+    instance because it is stopped. Without a configuration it is "".
+    """
     version: str = ""
     """Version of the server that answered."""
     directories: Mapping[str, DataDirectory] = field(default_factory=dict)
-    """By path."""
+    """The data directories, by path."""
     moved: Mapping[tuple[str, str], str] = field(default_factory=dict)
-    """Origin of files that an interrupted move has brought here, by directory and kind (`log`, `rest`)."""
+    """Where the files came from that an interrupted move has brought here, by directory and kind (`log` or `rest`)."""
     size_mb: int = 0
-    """Size of the data, if the inventory names other directories for them."""
+    """The size of the data. It is measured only if the inventory asks for other directories."""
     processes: tuple[ZooKeeperProcess, ...] = ()
     without_snapshot: frozenset[str] = frozenset()
-    """Directories whose `version-2` has neither a snapshot nor the note that it needs none."""
+    """The directories whose `version-2` has neither a snapshot nor a marker that it needs none."""
     acl_ids: frozenset[str] = field(default=frozenset(), repr=False)
-    """The logins of a secured cluster that its data have ever belonged to, as `USER:DIGEST`. They are only searched for
-    where mesosctl's server is not installed."""
+    """The credentials of a secured cluster that have ever owned the data, as `USER:DIGEST`.
+
+    They are searched for only on hosts where mesosctl's server is not installed.
+    """
     foreign_scripts: frozenset[str] = frozenset()
-    """The names, such as `zkCli.sh`, of the scripts that mesosctl would install but the host has from somebody else."""
+    """The scripts, such as `zkCli.sh`, that mesosctl would install but that the host already has from another
+    source.
+    """
 
     @property
     def data_dir(self) -> str:
@@ -107,10 +121,10 @@ class ZooKeeperFacts:
 
     @property
     def log_dir(self) -> str:
-        """The directory of that server's transaction log, or "".
+        """The directory that holds the installed server's transaction log, or "".
 
         It differs from the configured one if `dataLogDir` was changed without moving the files. ZooKeeper 3.5 and later
-        does not start then.
+        does not start in that case.
         """
         named = self.settings.get("dataLogDir", self.data_dir).rstrip("/")
         left = self.directory(self.data_dir).logs and not self.directory(named).logs
@@ -123,7 +137,9 @@ class ZooKeeperFacts:
 
     @property
     def serves(self) -> bool:
-        """Whether the server takes part in an ensemble or serves alone; one that may not tell counts as serving."""
+        """Whether the server is part of an ensemble or serves alone. A server in the mode `unknown` counts as
+        serving.
+        """
         return self.mode not in ("", "idle", "silent")
 
     @property
@@ -138,23 +154,24 @@ class ZooKeeperFacts:
         return peers
 
     def directory(self, path: str) -> DataDirectory:
-        """The content of a directory."""
+        """Return the facts of a data directory. An unknown path gives an empty one."""
         return self.directories.get(path, DataDirectory(path=path))
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
-    """The shell variables that `facts/zookeeper.sh` reads."""
+    """Return the shell variables that `facts/zookeeper.sh` reads."""
     data, log = cluster.zookeeper.data_dir, cluster.zookeeper.data_log_dir or cluster.zookeeper.data_dir
     member = host.has(Role.ZOOKEEPER)
     return {"zk_conf": CONF, "zk_proc": "/proc", "zk_data": data if member else "", "zk_log": log if member else ""}
 
 
 def read(answer: PrintedValues) -> ZooKeeperFacts:
-    """The facts in a host's answer."""
+    """Parse the output of `facts/zookeeper.sh`."""
     config, _, ours = answer.first("zookeeper_config").partition(" ")
     mode, _, version = answer.first("zookeeper_answer").partition(" ")
     records = frozenset(path for _, path in answer.pairs("zookeeper_record"))
     unread = dict(answer.pairs("zookeeper_unread"))
+
     return ZooKeeperFacts(
         config=config or "absent",
         settings=dict(answer.pairs("zookeeper_setting")),

@@ -1,4 +1,8 @@
-"""The ids of problems with the ingress, names and monitoring, and of those that any service can have."""
+"""Declares the ids of problems with the ingress, DNS names and monitoring, and of those that any service can have.
+
+`mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm, and a `CAUSE`
+is something that `mesosctl doctor` finds in a running cluster.
+"""
 
 from mesosctl.problems.ids import IdKind, declare
 

@@ -1,4 +1,8 @@
-"""The ids of problems with ZooKeeper."""
+"""Declares the ids of problems with ZooKeeper.
+
+`mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm, and a `CAUSE`
+is something that `mesosctl doctor` finds in a running cluster.
+"""
 
 from mesosctl.problems.ids import IdKind, declare
 
