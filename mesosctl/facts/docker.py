@@ -100,14 +100,14 @@ def read(answer: PrintedValues) -> DockerFacts:
     package, _, package_version = answer.first("docker_package").partition(" ")
     live_restore, swarm, version = [*answer.first("docker_info").split(), "", "", ""][:3]
     settings = answer.all("docker_settings")
-    known = DockerFacts()
+    defaults = DockerFacts()
 
     return DockerFacts(
         path=answer.first("docker_path"),
         package=package,
         package_version=package_version,
         ours=bool(answer.first("docker_ours")),
-        service=answer.first("docker_service") or known.service,
+        service=answer.first("docker_service") or defaults.service,
         client=answer.first("docker_client"),
         running=bool(answer.first("docker_pid")),
         restarting=bool(answer.first("docker_restarting")),
@@ -115,7 +115,7 @@ def read(answer: PrintedValues) -> DockerFacts:
         live_restore={"true": True, "false": False}.get(live_restore),
         has_own_live_restore=bool(answer.first("docker_own_live_restore")),
         swarm=swarm not in ("", "inactive"),
-        config=answer.first("docker_config") or known.config,
+        config=answer.first("docker_config") or defaults.config,
         settings=base64.b64decode(settings[0]).decode(errors="surrogateescape") if settings else None,
         own_mirrors=tuple(answer.first("docker_own_mirrors").split()) if answer.all("docker_own_mirrors") else None,
         has_mirror_flag=bool(answer.first("docker_mirror_flag")),

@@ -130,13 +130,13 @@ def _firewalld(lines: list[str]) -> tuple[tuple[Zone, ...], list[FirewallRule]]:
     zones = tuple(
         Zone(
             name=name,
-            accepts_all=keys.get("target") == ("ACCEPT",),
-            interfaces=keys.get("interfaces", ()),
-            sources=keys.get("sources", ()),
-            services=keys.get("services", ()),
-            ports=keys.get("ports", ()),
+            accepts_all=zone_settings.get("target") == ("ACCEPT",),
+            interfaces=zone_settings.get("interfaces", ()),
+            sources=zone_settings.get("sources", ()),
+            services=zone_settings.get("services", ()),
+            ports=zone_settings.get("ports", ()),
         )
-        for name, keys in settings.items()
+        for name, zone_settings in settings.items()
     )
     return zones, rules
 

@@ -167,8 +167,8 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 def read(answer: PrintedValues) -> MesosFacts:
     """Parse the output of `facts/mesos.sh`."""
     records = _installed(answer)
-    folders = _above(records, r"/mesos-(?:master|agent)-env\.sh")
-    names = (re.sub(r".*/|\.service$", "", record) for record in records)
+    config_folders = _above(records, r"/mesos-(?:master|agent)-env\.sh")
+    service_names = (re.sub(r".*/|\.service$", "", record) for record in records)
 
     return MesosFacts(
         master=_configured(answer, "mesos-master"),
@@ -191,8 +191,10 @@ def read(answer: PrintedValues) -> MesosFacts:
         trash_paths=tuple(answer.all("mesos_trashed")),
         present=dict(answer.pairs("mesos_present")),
         unread=tuple(dict.fromkeys(path for _, path in answer.pairs("mesos_unread"))),
-        installed=frozenset(names),
-        prefixes=tuple("/usr" if folder == "/etc/mesos" else folder.removesuffix("/etc/mesos") for folder in folders),
+        installed=frozenset(service_names),
+        prefixes=tuple(
+            "/usr" if folder == "/etc/mesos" else folder.removesuffix("/etc/mesos") for folder in config_folders
+        ),
         strangers=dict(answer.pairs("mesos_stranger")),
         homes=_above(records, r"/bin/start-marathon"),
         packages=tuple(answer.all("package")),
@@ -210,9 +212,9 @@ def _installed(answer: PrintedValues) -> list[str]:
     return [record for record in (*answer.all("enabled"), *answer.all("started"), *files) if component.search(record)]
 
 
-def _above(paths: list[str], name: str) -> tuple[str, ...]:
+def _above(paths: list[str], suffix_pattern: str) -> tuple[str, ...]:
     """Return the part before `suffix_pattern` of each path that ends with it, without duplicates."""
-    return tuple(dict.fromkeys(match[1] for path in paths if (match := re.fullmatch(f"(/.*){name}", path))))
+    return tuple(dict.fromkeys(match[1] for path in paths if (match := re.fullmatch(f"(/.*){suffix_pattern}", path))))
 
 
 def _users(answer: PrintedValues) -> Users:
@@ -225,17 +227,17 @@ def _users(answer: PrintedValues) -> Users:
 
 def _configured(answer: PrintedValues, program: str) -> Configured | None:
     """Return the current configuration of `mesos-master`, `mesos-agent` or `marathon`, or None if the host has none."""
-    known = dict(answer.pairs("mesos_program"))
-    if program not in known:
+    runtimes = dict(answer.pairs("mesos_program"))
+    if program not in runtimes:
         return None
 
     zookeeper_text = dict(answer.pairs("mesos_zk")).get(program, "")
-    place, _, login = zookeeper_text.partition(" ")
-    servers, slash, path = place.partition("/")
-    checkpoint = answer.first("mesos_checkpoint") if program == "mesos-agent" else ""
+    location, _, login = zookeeper_text.partition(" ")
+    servers, slash, path = location.partition("/")
+    checkpoint_runtime = answer.first("mesos_checkpoint") if program == "mesos-agent" else ""
 
     return Configured(
-        runtime=checkpoint or known[program],
+        runtime=checkpoint_runtime or runtimes[program],
         started=program in answer.all("mesos_started"),
         flags=_marathon_flags(answer) if program == "marathon" else _flags(answer, program),
         zookeeper=tuple(servers.split(",")) if servers else (),

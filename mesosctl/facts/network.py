@@ -110,17 +110,19 @@ class NetworkFacts:
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the shell variables that `facts/network.sh` reads."""
-    bridged = host.has(Role.AGENT) and cluster.docker.source != "none"
+    has_docker_bridge = host.has(Role.AGENT) and cluster.docker.source != "none"
     own_name = _names((host,))
-    others = _names_of_all(cluster) if host.is_server else _names_of_servers(cluster)
+    other_names = _names_of_all(cluster) if host.is_server else _names_of_servers(cluster)
     return {
         "own_address": "" if host.place or is_loopback(host.entry) else host.entry,
         "own_name": "1" if own_name else "",
-        "lookups": " ".join(dict.fromkeys((*own_name, *others))),
+        "lookups": " ".join(dict.fromkeys((*own_name, *other_names))),
         "end_of_answer": _END_OF_ANSWER,
-        "bridged": "1" if bridged else "",
+        "bridged": "1" if has_docker_bridge else "",
         "has_names": "1" if host.has(Role.NAMES) else "",
-        "proxy_names": " ".join(name for name in cluster.proxy.servers if not is_address(name)) if bridged else "",
+        "proxy_names": " ".join(name for name in cluster.proxy.servers if not is_address(name))
+        if has_docker_bridge
+        else "",
     }
 
 

@@ -37,11 +37,11 @@ def read(answer: PrintedValues) -> RecordFacts:
         """Return the content of the files that the script printed under a key, with `|` for each line end."""
         return "".join(answer.all(key)).replace("|", "\n")
 
-    own = tuple(filter(None, map(text, ("pem_exporter", "pem_zookeeper", "pem_mesos"))))
+    service_pems = tuple(filter(None, map(text, ("pem_exporter", "pem_zookeeper", "pem_mesos"))))
     return RecordFacts(
         copy=parse_record(answer.first("record")),
         passwords=text("passwords").strip(),
         seeds=text("seeds"),
-        held=Held(own=own, ingress=text("pem_ingress"), keystore=answer.first("keystore")),
+        held=Held(own=service_pems, ingress=text("pem_ingress"), keystore=answer.first("keystore")),
         lost_hosts=tuple(re.findall(r"route replace blackhole (\S+)", text("lost_hosts"))),
     )

@@ -55,9 +55,9 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 def read(answer: PrintedValues) -> SshFacts:
     """Parse the output of `facts/ssh.sh`."""
-    operators: dict[str, tuple[str, ...]] = {}
+    operator_keys: dict[str, tuple[str, ...]] = {}
     for user, key in answer.pairs("operator_key"):
-        operators[user] = (*operators.get(user, ()), key)
+        operator_keys[user] = (*operator_keys.get(user, ()), key)
 
     node_key, port = answer.first("node_key"), answer.first("ssh_port")
     return SshFacts(
@@ -65,7 +65,7 @@ def read(answer: PrintedValues) -> SshFacts:
         port=int(port) if port.isdigit() else None,
         has_client_drop_ins=not answer.first("no_client_drop_ins"),
         authorized_keys=dict(answer.pairs("authorized_keys")),
-        operator_keys=operators,
+        operator_keys=operator_keys,
         has_node_key=bool(node_key),
         node_key=Secret("the masters", base64.b64decode(node_key).decode(errors="replace"))
         if node_key not in ("", "same")

@@ -126,9 +126,9 @@ class ZooKeeperFacts:
         It differs from the configured one if `dataLogDir` was changed without moving the files. ZooKeeper 3.5 and later
         does not start in that case.
         """
-        named = self.settings.get("dataLogDir", self.data_dir).rstrip("/")
-        left = self.directory(self.data_dir).logs and not self.directory(named).logs
-        return self.data_dir if left else named
+        configured_dir = self.settings.get("dataLogDir", self.data_dir).rstrip("/")
+        logs_were_left_behind = self.directory(self.data_dir).logs and not self.directory(configured_dir).logs
+        return self.data_dir if logs_were_left_behind else configured_dir
 
     @property
     def lacks_snapshot(self) -> bool:
@@ -161,8 +161,13 @@ class ZooKeeperFacts:
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the shell variables that `facts/zookeeper.sh` reads."""
     data, log = cluster.zookeeper.data_dir, cluster.zookeeper.data_log_dir or cluster.zookeeper.data_dir
-    member = host.has(Role.ZOOKEEPER)
-    return {"zk_conf": CONF, "zk_proc": "/proc", "zk_data": data if member else "", "zk_log": log if member else ""}
+    is_server = host.has(Role.ZOOKEEPER)
+    return {
+        "zk_conf": CONF,
+        "zk_proc": "/proc",
+        "zk_data": data if is_server else "",
+        "zk_log": log if is_server else "",
+    }
 
 
 def read(answer: PrintedValues) -> ZooKeeperFacts:
