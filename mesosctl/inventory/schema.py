@@ -1,4 +1,4 @@
-"""The inventory's JSON Schema (draft 2020-12), from which editors complete, explain and check."""
+"""Generates the JSON Schema (draft 2020-12) with which editors complete, explain and check an inventory file."""
 
 from __future__ import annotations
 
@@ -9,12 +9,19 @@ from mesosctl.inventory.spec_lists import ALSO_SECTIONS, KEYS, LISTS
 
 
 def json_schema() -> dict[str, Any]:
-    """The schema as plain data. It knows every key, type and range; what spans several keys only `validate` checks."""
+    """Return the schema as plain data.
+
+    It covers every key, type and range. Rules that involve several keys are checked only by `mesosctl validate`.
+    """
     schema = INVENTORY.schema()
+
+    # Keys such as `zookeeper` may hold a list of hosts instead of a section.
     for role in ALSO_SECTIONS:
         section = schema["properties"][role]
         section["type"] = [*section["type"], "array", "string"]
         section["items"] = schema["properties"][LISTS[role]]["items"]
+
+    # An inventory has either `hosts` or lists of hosts by role.
     has_lists = {"anyOf": [{"required": [word]} for key in KEYS for word in (key.name, *key.synonyms)]}
     return {
         "$schema": "https://json-schema.org/draft/2020-12/schema",

@@ -1,4 +1,8 @@
-"""Whether HAProxy will load a certificate. The rules are those of OpenSSL's security level 2, the systems' default."""
+"""Checks an operator's certificate file for the ingress, so that a mistake is reported before HAProxy fails to load it.
+
+The file is PEM, with the certificate, its chain and its private key. The rules for key sizes and signatures are those
+of OpenSSL's security level 2, which is the default on the supported systems.
+"""
 
 from __future__ import annotations
 
@@ -13,29 +17,38 @@ _WEAK_DIGESTS = ("md5", "sha1")
 
 
 class ChainFlaw(NamedTuple):
+    """What is wrong with a certificate file, and what is expected instead."""
+
     description: str
-    """Reads on from the name of the file."""
+    """The rest of a sentence that begins with the file's name, such as "has no key"."""
     expected: str
 
 
 _LAYOUT = "PEM: the certificate, its chain, and its key without a passphrase"
 _BEGIN_WITHIN_LINE = re.compile(r"[^\n\ufeff]-----BEGIN ")
-"""OpenSSL does not read such a block, although `cryptography` does."""
+"""Matches a PEM block that begins in the middle of a line. OpenSSL does not read it, although `cryptography` does."""
 
 
 def chain_flaw(pem: str) -> ChainFlaw | None:
+    """Return the first reason why HAProxy would not load this PEM file, or None if it would.
+
+    The key must have no passphrase, and must belong to the first certificate. No certificate may have a weak key or a
+    weak signature.
+    """
     from cryptography import x509
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
     if flaw := _wrong_layout(pem):
         return flaw
+
     try:
         key = load_pem_private_key(pem.encode(), None)
     except TypeError:
         return ChainFlaw("has a key with a passphrase", "the key as `openssl pkey -in KEY` prints it")
     except (ValueError, UnsupportedAlgorithm):
         return ChainFlaw("has a key that cannot be read", _LAYOUT)
+
     try:
         chain = x509.load_pem_x509_certificates(pem.encode())
         belongs_to_key = [certificate.public_key() == key.public_key() for certificate in chain]
@@ -52,7 +65,10 @@ def chain_flaw(pem: str) -> ChainFlaw | None:
 
 
 def missing_issuer(pem: str) -> ChainFlaw | None:
-    """For a file without a `chain_flaw`. HAProxy loads it, and only clients know whether the issuer is a root."""
+    """Return a flaw if the file lacks the certificate of its issuer. The file must have passed `find_chain_flaw`.
+
+    HAProxy loads such a file. It works if the issuer is a root that clients trust, which cannot be known here.
+    """
     from cryptography import x509
 
     chain = x509.load_pem_x509_certificates(pem.encode())
@@ -66,6 +82,7 @@ def missing_issuer(pem: str) -> ChainFlaw | None:
 
 
 def _wrong_layout(pem: str) -> ChainFlaw | None:
+    """Return a flaw if a PEM block is misplaced, or if the certificate or the key is missing."""
     if misplaced := _BEGIN_WITHIN_LINE.search(pem):
         line = pem.count("\n", 0, misplaced.start()) + 1
         description = f"has -----BEGIN in the middle of line {line}, where HAProxy does not find it"
@@ -82,7 +99,8 @@ def _weak_key(certificate: Certificate) -> ChainFlaw | None:
 
     key = certificate.public_key()
     fewest = _FEWEST_CURVE_BITS if isinstance(key, EllipticCurvePublicKey) else _FEWEST_BITS
-    bits = getattr(key, "key_size", fewest)  # Ed25519 and Ed448 have one size
+    # Ed25519 and Ed448 keys have a fixed size, and no `key_size`.
+    bits = getattr(key, "key_size", fewest)
     if bits >= fewest:
         return None
     description = f"has a key of {bits} bits ({certificate.subject.rfc4514_string()}), which HAProxy refuses"
@@ -91,7 +109,8 @@ def _weak_key(certificate: Certificate) -> ChainFlaw | None:
 
 def _weak_signature(certificate: Certificate) -> ChainFlaw | None:
     digest = certificate.signature_hash_algorithm
-    is_root = certificate.issuer == certificate.subject  # nobody checks its signature
+    # Nobody verifies the signature of a root, so it may be weak.
+    is_root = certificate.issuer == certificate.subject
     if is_root or digest is None or digest.name not in _WEAK_DIGESTS:
         return None
     description = (

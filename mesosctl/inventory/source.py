@@ -1,4 +1,7 @@
-"""The text of an inventory file: decoding, and the lines that problems point into, with secrets masked."""
+"""Decodes the text of an inventory file, and attaches the faulty line to each problem that was found in it.
+
+Error messages quote that line, so anything in it that may be a secret is masked first.
+"""
 
 from __future__ import annotations
 
@@ -12,24 +15,30 @@ from mesosctl.settings.reader import SettingsReader, UnplacedProblem
 from mesosctl.support.text import decoded
 
 LINE_BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
-"""Line ends of YAML 1.1."""
+"""Matches the line ends of YAML 1.1."""
 _ILLEGAL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ud800-\udfff\ufffe\uffff]")
-"""Characters that YAML 1.1 forbids."""
+"""Matches the characters that YAML 1.1 forbids."""
+# These patterns find possible secrets in a line that may not be valid YAML: the value of a key such as `password`,
+# unless it is a reference, and the password in a URL. They are compiled only if an inventory has problems.
 _KEY = r"""(?i)(?:pas|pwd|secret|token)\w*["']?\s*:\s+(?!["']?(?:env|file):)"""
 _IN_BLOCK = _KEY + r"(?P<secret>[^\s#{\[&*].*)"
 _IN_FLOW = _KEY + r"""(?P<secret>"(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s,}][^,}]*)"""
 _CREDENTIALS = r"(?:[^\s@:/]|//):(?!//)(?P<secret>\S+)@"
-"""Possible secrets in a text that may not be valid YAML. Only an inventory with problems pays for compiling them."""
 _MASK = "***"
 
 
 class Source:
-    """The decoded text, or None if it is not text, and its lines."""
+    """The text of an inventory file, and its lines.
+
+    `text` is None if the file is not UTF-8 or has characters that YAML forbids. That is reported to the reader.
+    """
 
     def __init__(self, path: Path, data: bytes, reader: SettingsReader) -> None:
         self.path = path
         self._hidden = reader.hidden
+        """For each line with a known secret, the column from which it must be hidden."""
         self.text: str | None = None
+
         try:
             text = decoded(data)
         except UnicodeDecodeError as error:
@@ -37,6 +46,7 @@ class Source:
             self.lines = LINE_BREAK.split(decoded(data, "replace"))
             reader.error(_mark(before), "this is not UTF-8 text")
             return
+
         self.lines = LINE_BREAK.split(text)
         illegal = [match.start() for match in _ILLEGAL.finditer(text)]
         for start in illegal[:10]:
@@ -45,15 +55,19 @@ class Source:
             self.text = text
 
     def problems(self, findings: Iterable[UnplacedProblem]) -> tuple[InventoryProblem, ...]:
-        """The findings with file, place and line, in the order of the file."""
+        """Return the findings in the order of the file, each with the file, its position and the masked line."""
         return tuple(sorted((self._problem(f) for f in findings), key=lambda p: (p.line, p.column, p.message)))
 
     def _problem(self, finding: UnplacedProblem) -> InventoryProblem:
+        """Return one finding with its line, in which secrets are masked. A position outside the text is moved into
+        it.
+        """
         line = min(max(finding.mark.line, 1), len(self.lines))
         text = self.lines[line - 1]
         column = min(max(finding.mark.column, 1), len(text) + 1)
         if finding.mark.line > len(self.lines):
             column = len(text) + 1
+
         shown = self._hidden.get(line, len(text) + 1) - 1
         source, caret = _masked(text[:shown] + (_MASK if shown < len(text) else ""), column - 1)
         return InventoryProblem(
@@ -70,13 +84,13 @@ class Source:
 
 
 def _mark(before: str) -> Mark:
-    """The place right after a text."""
+    """Return the position right after a text."""
     lines = LINE_BREAK.split(before)
     return Mark(len(lines), len(lines[-1]) + 1)
 
 
 def _masked(line: str, caret: int) -> tuple[str, int]:
-    """A line with masked secrets, and the new position of the caret."""
+    """Return the line with everything masked that may be a secret, and the position to which `caret` has moved."""
     for pattern in (_IN_FLOW if "{" in line else _IN_BLOCK, _CREDENTIALS):
         position = 0
         while match := re.compile(pattern).search(line, position):

@@ -1,6 +1,7 @@
-"""The top-level keys that list hosts by role, such as `masters` and `agents`.
+"""Declares the top-level keys of an inventory that list hosts by role, such as `masters` and `agents`.
 
-They have no fields of their own, because `mesosctl.inventory.lists` turns them into the hosts of the cluster.
+These keys have no fields in the model, because `mesosctl.inventory.lists` turns them into the hosts of the cluster. The
+module also finds them in a parsed document, under any of their accepted spellings.
 """
 
 from __future__ import annotations
@@ -40,6 +41,7 @@ class HostList(ListOf):
         self.note = f"each {SYNTAX}, or a range"
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
+        """Return a (host entry, position) pair for each host in the list, or `INVALID`."""
         items = [] if isinstance(node, nodes.Scalar) and node.null else self.items(node, path, reader)
         if items is None:
             return INVALID
@@ -56,8 +58,12 @@ class HostList(ListOf):
         return tuple(placed)
 
     def _read_entries(self, item: nodes.Node, name: str, reader: SettingsReader) -> Any:
+        """Return the hosts of one item of the list. A mapping is reported as an error, with the entry that was probably
+        meant.
+        """
         if not isinstance(item, nodes.Mapping):
             return self.item.read(item, (name,), reader)
+
         variables = {key: node.text for key, (_, node) in item.entries.items() if isinstance(node, nodes.Scalar)}
         meant = suggest_entry(variables)
         return reader.error(item.mark, f"`{name}` is a mapping", expected=self.item.expected, suggestion=meant)

@@ -1,10 +1,12 @@
-"""The name of a cluster whose inventory has none.
+"""Derives a name for a cluster whose inventory has none.
 
-The name selects the cluster's folder on the control machine, with its authority and passwords, so no two clusters may
-get the same. It is derived from this machine, the path of the file and the masters. Every command therefore finds the
-same name without writing anything, and a copy of the file finds another. The first command that changes the cluster
-writes the name into the file, and marks it as taken (`mesosctl.inventory.naming`). If the file loses that line again,
-its path and its masters lead back to the cluster.
+The name selects the cluster's state folder on the machine that runs mesosctl, which holds its CA and passwords. So no
+two clusters may get the same name. It is a hash of this machine's id, the path of the file and the masters' addresses.
+Every command therefore finds the same name without writing anything, while a copy of the file gets a different one.
+
+The first command that changes the cluster writes the name into the file, and marks it as taken (see
+`mesosctl.inventory.naming`). If the file later loses that line, its path and its masters still lead to the same
+cluster.
 """
 
 from __future__ import annotations
@@ -20,18 +22,26 @@ from mesosctl.model.state import ClusterState, lines_of, state_home
 
 
 def provisional_name(path: Path, masters: Iterable[str]) -> str:
-    """The name that this inventory has had, or else the first that no file has been given. `masters` are addresses."""
+    """Return the name that the inventory at `path` has had before, or else a new one that no other cluster has.
+
+    `masters` are the addresses of its masters.
+    """
     addresses, place = sorted(masters), os.path.realpath(path)
+
+    # Look for a cluster that was used with this file, and that has one of these masters among its servers.
     for noted in sorted(state_home().glob(f"*/{ClusterState(Path()).inventories.name}")):
         record = read_cached(ClusterState(noted.parent)) if place in lines_of(noted) else None
         if record and any(member.is_server and member.address in addresses for member in record.members):
+            # The folders of several clusters with the same name are NAME, NAME+2 and so on.
             return noted.parent.name.partition("+")[0]
+
     seed = os.fsencode("\n".join((_machine_id(), place, *addresses)))
     names = (f"mesos-{hashlib.sha256(b'%d %s' % (attempt, seed)).hexdigest()[:10]}" for attempt in count())
     return next(name for name in names if not _has_other_servers(ClusterState(state_home() / name), addresses))
 
 
 def _has_other_servers(state: ClusterState, masters: list[str]) -> bool:
+    """Return whether a state folder belongs to a cluster that has none of these masters among its servers."""
     servers = {route.partition(" ")[0] for route in lines_of(state.members)}
     return bool(servers) and servers.isdisjoint(masters)
 

@@ -1,4 +1,4 @@
-"""Values and comments as the text of an inventory."""
+"""Formats values and comments as YAML, for the commands that generate or edit an inventory file."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ _WIDTH = 100
 
 
 def comment(text: str, indent: str) -> list[str]:
-    """A text as comment lines."""
+    """Return a text as wrapped comment lines."""
     return [f"{indent}# {line}" for line in textwrap.wrap(text, _WIDTH - len(indent), break_long_words=False)]
 
 
 def flow(value: Any) -> str:
-    """A value of the model as YAML on one line."""
+    """Return a value as YAML in flow style, that is, on one line with `[…]` for lists and `{…}` for mappings."""
     if value is None:
         return "null"
     if isinstance(value, bool):
@@ -31,7 +31,7 @@ def flow(value: Any) -> str:
 
 
 def _text(text: str) -> str:
-    """Text without quotes, if every YAML reader takes it for text."""
+    """Return a string without quotes if every YAML parser would read it as a string, and otherwise in quotes."""
     word = re.fullmatch(r"[A-Za-z/~][A-Za-z0-9_./~@+=-]*(:[A-Za-z0-9_./~@+-]+)*", text)
     address = re.fullmatch(r"[0-9]+(\.[0-9]+){3}(-[0-9.]+)?", text)
     if (word or address) and text.lower() not in ("true", "false", "yes", "no", "on", "off", "null", "y", "n", "~"):

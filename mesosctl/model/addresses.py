@@ -1,8 +1,9 @@
-"""Where the other hosts reach a host that the inventory lists by something other than its own IP address.
+"""The address at which the other hosts reach a host that the inventory does not list by its own IP address.
 
-The inventory has whatever the operator would type after `ssh`: a name, an alias, `localhost`, a public address. That is
-the host's *entry*. The control machine connects to it, and the record knows the host by it. Services need an address
-that the other hosts reach, which `mesosctl.tasks.network.addresses` finds in the hosts' facts.
+The inventory has whatever the operator would type after `ssh`: a name, an alias, `localhost`, or a public address. That
+is the host's *entry*. mesosctl connects to the entry, and the cluster record, which the servers keep, identifies the
+host by it. Services, however, need an address that the other hosts can reach. `mesosctl.tasks.network.addresses` finds
+that one in the facts that the hosts report.
 
 In the stored record and on `Host`, such an address is called a *place*.
 """
@@ -18,7 +19,7 @@ class AddressKind(StrEnum):
     """How an address was found."""
 
     GIVEN = "given"
-    """`host_settings` has the address."""
+    """The inventory gives the address in `host_settings`."""
     RESOLVED = "resolved"
     """The other hosts resolve the entry to the address."""
     FOUND = "found"
@@ -35,11 +36,15 @@ class ClusterAddress:
     ip: str
     kind: AddressKind
     further_ips: tuple[str, ...] = ()
-    """The other addresses of a `NAME`. Programs that resolve it themselves may use any of them."""
+    """For the kind `NAME`, the other addresses of that name. Programs that resolve it themselves may use any of
+    them.
+    """
     agent_listens_on_all: bool = False
-    """Its agent has run without an address to listen on, so running executors may know it by any."""
+    """Whether the host's agent has run without a fixed address. Running executors may then know it by any of its
+    addresses.
+    """
 
     @property
     def address(self) -> str:
-        """What the other hosts connect to."""
+        """The address or name that the other hosts connect to."""
         return self.entry if self.kind is AddressKind.NAME else self.ip

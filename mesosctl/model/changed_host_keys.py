@@ -1,4 +1,8 @@
-"""The advice for hosts whose SSH host keys have changed. Hosts that were rebuilt together get one command."""
+"""The advice that mesosctl gives when a host's SSH host key differs from the stored one.
+
+If that happens on several hosts, for example because they were reinstalled together, their failures are joined. The
+operator then sees one message, with one command for all of them.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ def replace_command(names: Iterable[str]) -> str:
 
 
 def advice(name: str) -> str:
-    """For one host, whose stored key is not pinned in the inventory."""
+    """Return the advice for one host. It applies only if the stored key is not pinned in the inventory."""
     return (
         "someone may be intercepting the connection, or the host was reinstalled: ask its owner, "
         f"compare the fingerprint, then: {replace_command([name])}"
@@ -21,7 +25,7 @@ def advice(name: str) -> str:
 
 
 def join_failures(report: Report) -> None:
-    """Give all hosts that got that advice the same failure, which is shown once."""
+    """Give all hosts that failed with the advice of `make_advice` one shared failure, which is shown once."""
     names = [name for name, failure in report.failures.items() if failure.fix == advice(name)]
     if len(names) < 2:
         return

@@ -1,6 +1,9 @@
-"""The cluster, which holds the hosts and all sections of an inventory.
+"""The cluster as an immutable value, which holds the hosts and all sections of an inventory.
 
-Loading an inventory returns a `DeclaredCluster`. `mesosctl.inventory.resolve.resolve_cluster` makes a `Cluster` of it.
+Loading an inventory returns a `DeclaredCluster`. `mesosctl.inventory.resolve.resolve_cluster` completes it with what
+the hosts report, and returns a `Cluster`. Each field that is declared with `setting(...)` or `inventory_key(...)` is a
+top-level key of the inventory. The "control machine" is the one that runs mesosctl, and the "bundled" programs are
+mesosctl's own Mesos and Marathon.
 """
 
 from __future__ import annotations
@@ -182,23 +185,24 @@ class DeclaredCluster:
         MarathonSettings(), Section(MarathonSettings), "Marathon: the hosts with the role marathon.", common=True
     )
 
-    # The remaining fields are not keys. The loader or a run fills them in.
+    # The remaining fields are not keys of the inventory. They are filled in while it is loaded, or by a running
+    # command.
     path: Path
-    """The inventory that it was read from."""
+    """The inventory file that the cluster was read from."""
     origins: Origins = Origins()
     state_dir: Path
     """The control machine's folder for this cluster's known_hosts, keys, audit log and lock."""
     keys: Keys = Keys()
     record: Record | None = None
-    """What the cluster remembers, before the inventory is applied. Set by `resolve_cluster`."""
+    """The cluster record, which the servers keep, as it was before this run. Set by `resolve_cluster`."""
     vault: Vault | None = None
     """The certificates and passwords of a secured cluster."""
     users: Users = ()
-    """The logins of people and CI jobs in a secured cluster."""
+    """The accounts of people and CI jobs in a secured cluster."""
     secret_keys: SecretKeys = field(default=(), repr=False)
     """The keys that encrypt the secrets of apps. Set by a run."""
     shared_login: SharedLogin = SharedLogin()
-    """Set by a run that finds the agents' shared credential on the hosts."""
+    """The progress in replacing the agents' shared credential. Set by a run that finds it on the hosts."""
     bundles: Mapping[Platform, Bundle] = field(default_factory=dict, hash=False)
     """The bundled runtime, packed for the platforms of the hosts (`mesosctl.distribution.bundled` fills it in)."""
     own: Mapping[type, Any] = field(default_factory=dict, hash=False)

@@ -1,7 +1,7 @@
-"""Computes values that are the same for all hosts once per cluster.
+"""A decorator that caches values which are derived from a cluster, so that they are not computed again for each host.
 
-A cluster is immutable, so values derived from it never change. Hosts share the result itself: a text that names every
-host is in memory once, however many hosts get it.
+A cluster is immutable, so such values never change. All hosts also share the same result object. A text that lists
+every host is therefore in memory only once, however many hosts get it.
 """
 
 from __future__ import annotations
@@ -12,7 +12,9 @@ from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
 
 
 class HasCache(Protocol):
-    """What this needs of `Cluster`, whose own methods use the decorator."""
+    """The part of `Cluster` that the decorator needs. `Cluster` cannot be imported, because its own methods use the
+    decorator.
+    """
 
     @property
     def derived(self) -> dict[Any, Any]: ...
@@ -26,9 +28,9 @@ Arguments = ParamSpec("Arguments")
 def once_per_cluster(
     function: Callable[Concatenate[Owner, Arguments], Result],
 ) -> Callable[Concatenate[Owner, Arguments], Result]:
-    """Keeps what a function returns for a cluster (and further hashable arguments) as long as the cluster lives.
+    """Cache a function's result for each cluster and further hashable arguments, as long as the cluster exists.
 
-    Nobody may change what it returns.
+    Callers share the result, so they must not modify it.
     """
 
     @functools.wraps(function)

@@ -1,4 +1,4 @@
-"""The further disks on which an agent keeps persistent volumes."""
+"""The inventory's `disks`: additional disks on which an agent can keep persistent volumes."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class DiskType(StrEnum):
     PATH = "path"
     """A directory that several volumes share."""
     MOUNT = "mount"
-    """A file system that one volume gets whole."""
+    """A file system that is given to a single volume as a whole."""
 
 
 class DiskSize(Text):

@@ -1,4 +1,9 @@
-"""Sources of programs that are not in the host's own repositories, and what a cluster can do with each."""
+"""Where a cluster's Mesos comes from (the inventory's key `distribution`), and which features each kind of Mesos has.
+
+There are three kinds. The "bundled" runtime is mesosctl's own implementation of Mesos and Marathon. The others are
+Apache Mesos and its fork Clusterd, from OS packages, from a tarball, or already installed. Code that depends on the
+kind asks for a `Capability` with `cluster.can(...)`. The "control machine" is the one that runs mesosctl.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +21,7 @@ from mesosctl.settings.section import Section, Variants
 from mesosctl.support.frozen import frozen
 
 EMPTY_SHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-"""The checksum in examples."""
+"""The checksum of an empty file, which examples show."""
 
 
 @frozen()
@@ -56,7 +61,7 @@ class MesosTarball:
 
     @property
     def version(self) -> str:
-        """The file's name without its ending, which usually has the version: `mesos-1.11.0-el9`."""
+        """The file's name without its extension, such as `mesos-1.11.0-el9`. It usually contains the version."""
         name = re.sub(r"\.(tar(\.\w+)?|tgz)$", "", self.tarball.rpartition("/")[2])
         return re.sub(r"[^A-Za-z0-9._-]+", "-", name)
 
@@ -132,7 +137,7 @@ DISTRIBUTION = Variants(
     Section(MesosTarball),
     Section(MesosPackages),
 )
-"""The kind of the key `distribution`."""
+"""The values that the key `distribution` accepts."""
 
 
 @frozen(kw_only=True)
@@ -159,12 +164,14 @@ class Bundle:
 
     @property
     def name(self) -> str:
-        """Names the release on hosts, e.g. `0.2.0-1f0c33e9`: another build of a version is another release."""
+        """The name of the release on hosts, such as `0.2.0-1f0c33e9`. The checksum tells two builds of a version
+        apart.
+        """
         return f"{self.version}-{self.sha256[:8]}" if self.version else self.sha256[:12]
 
 
 class MesosKind(Enum):
-    """Whose masters and agents run."""
+    """The implementation of the masters and agents that a cluster runs."""
 
     BUNDLED = "the bundled runtime"
     CLUSTERD = "Clusterd"
@@ -172,66 +179,74 @@ class MesosKind(Enum):
 
 
 class MarathonKind(Enum):
-    """Whose Marathon runs. Neither reads the other's data."""
+    """The implementation of Marathon that a cluster runs. Neither can read the other's data."""
 
     BUNDLED = "the bundled Marathon"
     APACHE = "Apache's Marathon"
 
 
 class Capability(Enum):
-    """Something that mesosctl can do only with some programs."""
+    """A feature that only some implementations of Mesos or Marathon have."""
 
     JOBS = auto()
     USERS = auto()
-    """Hashed logins with levels, and a login of its own for each agent."""
+    """User accounts with hashed passwords and access levels, and a separate credential for each agent."""
     SECRETS = auto()
-    """Secrets as variables of commands and pods."""
+    """Secrets as environment variables of command tasks and pods."""
     SECRET_FILES = auto()
     DOCKER_SECRETS = auto()
     REGISTRY_LOGINS = auto()
     INGRESS = auto()
     NAMES = auto()
+    """DNS names and virtual IP addresses for tasks."""
     TRASH = auto()
+    """Agents keep destroyed persistent volumes for a while, so that they can be restored."""
     FORWARD_TO_AGENTS = auto()
-    """Masters pass requests on to agents, so that Marathon need not reach them for logs."""
+    """Masters forward requests to agents, so that Marathon need not reach the agents itself to get logs."""
     DOCKER_EXEC = auto()
     """Agents run commands in Docker tasks, so that `app exec` needs no SSH."""
     DOCKER_RESTART = auto()
-    """Docker tasks outlive a restart of the engine."""
+    """Docker tasks survive a restart of the Docker engine."""
     HOST_SHUTDOWN = auto()
     """Agents stop their tasks gracefully when their host shuts down."""
     QUICK_DETECTION = auto()
-    """Masters tell a silent host from an agent that restarts, and so need not wait as long."""
+    """Masters can distinguish a host that has gone silent from an agent that restarts, and so need not wait as long."""
     DOCKER_ON_CGROUP_V2 = auto()
     CONTAINER_PROXY = auto()
     TASK_LIMITS = auto()
-    """The inventory's section `tasks`."""
+    """The limits in the inventory's section `tasks`."""
     TASK_SEPARATION = auto()
-    """An account for each group, private directories and images, and no new privileges."""
+    """An account for each group of apps, private directories and images, and no new privileges for tasks."""
     INPUT_LIMITS = auto()
+    """Adjustable limits on the size of what clients send."""
     IPV6 = auto()
     PROMETHEUS_METRICS = auto()
     BROWSER_PROTECTION = auto()
-    """Servers refuse requests from other web pages."""
+    """The servers refuse requests that come from other sites' web pages."""
     SECURE_WHILE_RUNNING = auto()
+    """A running cluster can be secured with passwords and TLS."""
     TWO_PASSWORDS = auto()
     """The old and the new password both work during a rotation."""
     ZOOKEEPER_TLS = auto()
     CLOSE_ZOOKEEPER_ROOT = auto()
+    """The cluster works if only Mesos and Marathon may create top-level znodes."""
     REGISTRY_IN_ZOOKEEPER = auto()
-    """Masters keep their state in ZooKeeper, so that a backup has it."""
+    """Masters keep their state in ZooKeeper, so that a backup includes it."""
     CHANGE_PRINCIPAL = auto()
-    """A registered framework may come back with another principal."""
+    """A registered framework may reconnect with another principal."""
     RECONFIGURE_AGENTS = auto()
     """An agent keeps its id through any change of its resources and attributes."""
     DOMAINS_OF_AGENTS_ALONE = auto()
     """Masters without a fault domain accept agents that have one."""
     ENDLESS_ABSENCE = auto()
-    """Tasks outlast any absence of their agent's process."""
+    """Tasks keep running however long their agent's process is down."""
     SET_ASIDE = auto()
-    """Masters and agents list the records that they cannot read."""
+    """Masters and agents report the stored records that they could not read and have set aside."""
     TLS_WITHOUT_SETUP = auto()
-    """Programs have modern ciphers and show no certificate as clients, and executors need none of their own."""
+    """TLS needs no extra settings.
+
+    The programs use modern ciphers and present no certificate as clients, and executors need no certificate.
+    """
     EXECUTOR_TOKENS = auto()
     """An agent that issues tokens to executors accepts them without a further flag."""
     ANY_CGROUP_VERSION = auto()
@@ -239,7 +254,7 @@ class Capability(Enum):
     """mesosctl knows all flags of the masters, the agents and Marathon, and which of them have no effect."""
     MODULES = auto()
     IMAGES_AND_CNI = auto()
-    """Mesos' own image provisioner and networks."""
+    """Mesos' own image provisioner, and CNI networks."""
 
 
 _OF_LIBMESOS = frozenset({Capability.MODULES, Capability.IMAGES_AND_CNI})
@@ -252,16 +267,18 @@ CAPABILITIES: Mapping[MesosKind | MarathonKind, frozenset[Capability]] = {
     MarathonKind.BUNDLED: _OF_BUNDLED_MARATHON,
     MarathonKind.APACHE: frozenset(),
 }
-"""A cluster has those of its Mesos and those of its Marathon.
+"""The capabilities of each implementation. A cluster has those of its Mesos together with those of its Marathon.
 
-Which masters and agents run, and which Marathon, are two facts. The inventory's `distribution` decides the first, so
-`Cluster.can` answers for them. Only the hosts know the second (`mesosctl.tasks.safety_checks.runtime.marathon_kind`).
-A test compares the README's table with this one.
+The two are determined separately. The inventory's `distribution` decides which Mesos runs, so `Cluster.can` answers
+only for that. Only the hosts know which Marathon they run (see `mesosctl.tasks.safety_checks.runtime.marathon_kind`). A
+test compares the table in the README with this one.
 """
 
 
 def mesos_kind_of(distribution: str | MesosTarball | MesosPackages) -> MesosKind:
-    """The programs that a distribution stands for. Unknown ones count as Apache's, which can do least."""
+    """Return the kind of Mesos that a distribution provides. An unknown one counts as Apache's, which has the fewest
+    features.
+    """
     if distribution == "bundled":
         return MesosKind.BUNDLED
     is_clusterd = not isinstance(distribution, str) and distribution.is_clusterd

@@ -1,4 +1,7 @@
-"""The Docker engine of the agents, and the registries that it pulls from: the section `docker`."""
+"""The inventory's section `docker`: the Docker engine of the agents, and the registries that it pulls images from.
+
+Each field is a key of that section. `setting(...)` gives its default, the kind of its value, and its description.
+"""
 
 from __future__ import annotations
 

@@ -1,8 +1,11 @@
-"""Finds a cluster's folder on the control machine. Each cluster has its own, even if several have the same name.
+"""Helpers for choosing the folder in which the machine that runs mesosctl keeps a cluster's state.
 
-The first cluster of a name has the folder NAME, which earlier releases read too. Its namesakes have NAME+2, NAME+3 and
-so on. An inventory has no id, so its hosts lead to the folder. If they lead to none, the choice is only a guess until
-the hosts have told their id (`mesosctl.tasks.record.folder`).
+Each cluster has its own folder, even if several have the same name. The first has the folder NAME, which earlier
+releases read too. The others have NAME+2, NAME+3 and so on.
+
+An inventory does not contain the cluster's id, so the folder is recognized by the "routes" of its hosts. A route is a
+host's address together with the way in which SSH reaches it. If no folder matches, the choice is only a guess until the
+hosts have reported the cluster's id (see `mesosctl.tasks.record.folder`).
 """
 
 from __future__ import annotations
@@ -19,9 +22,13 @@ def routes(hosts: Iterable[Host]) -> set[str]:
 
 
 def server_routes(cluster: DeclaredCluster) -> set[str]:
+    """Return the routes of the hosts that run ZooKeeper, a master or Marathon."""
     return routes(host for host in cluster.hosts if host.is_server)
 
 
 def further(name: str) -> Iterator[ClusterState]:
-    """The folders that a further cluster of this name could have, without end. No cluster has `+` in its name."""
+    """Yield NAME+2, NAME+3 and so on without end: the possible folders for another cluster with this name.
+
+    They cannot clash with the first folder of another cluster, because no name contains `+`.
+    """
     return (ClusterState(state_home() / f"{name}+{number}") for number in count(2))

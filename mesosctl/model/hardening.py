@@ -1,4 +1,7 @@
-"""Optional restrictions that make a cluster safer: the section `hardening`."""
+"""The inventory's section `hardening`: optional restrictions that make a cluster safer.
+
+Each field is a key of that section. `setting(...)` gives its default, the kind of its value, and its description.
+"""
 
 from __future__ import annotations
 

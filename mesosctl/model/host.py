@@ -1,4 +1,8 @@
-"""A host of the cluster, and the roles that it can have."""
+"""A host of the cluster, and the roles that it can have, such as master or agent.
+
+The fields of `Host` that are declared with `setting(...)` or `inventory_key(...)` are the keys of an entry in the
+inventory's `hosts`. The others are filled in later, partly from what the host reports about itself.
+"""
 
 from __future__ import annotations
 
@@ -45,12 +49,13 @@ ROLE = Choice(
 
 @frozen(kw_only=True)
 class Host:
-    """A machine of the cluster, and the keys of its entry in `hosts`.
+    """A machine of the cluster, with the keys of its entry in `hosts`.
 
-    The operator calls it `name` and lists it as `entry`. The other hosts connect to `address`.
+    A host has three identifiers. `name` is what the operator calls it. `entry` is the address or alias under which the
+    inventory lists it. `address` is what the other hosts connect to.
 
-    The keys from `zone` on are also those of an entry in `host_settings`. They hold only what is the host's own, and
-    are None or empty otherwise. `Cluster.agent` returns the settings in effect.
+    The keys from `zone` on can also be set in `host_settings`. These fields hold only what is specific to this host,
+    and are None or empty otherwise. `Cluster.agent` combines them with the settings for all agents.
     """
 
     address: str = field(
@@ -114,7 +119,8 @@ class Host:
     )
     disks: tuple[Disk, ...] | None = setting(None, DISKS, "In place of `mesos.agent.disks`.", example=DISKS_EXAMPLE)
 
-    # The remaining fields are not keys. The loader or a run fills them in.
+    # The remaining fields are not keys of the inventory. They are filled in while it is loaded, or by a running
+    # command.
     name: str
     place: ClusterAddress | None = None
     """How `address` was found. It is None if `address` is the entry itself."""
@@ -129,9 +135,12 @@ class Host:
     with_names: bool = False
     """Whether the cluster has DNS names."""
     left_out: frozenset[Role] = frozenset()
-    """Roles that it would have by default, but that its system does not support."""
+    """The roles that the host would have by default, but that its operating system does not support."""
     learned_ssh_port: int | None = None
-    """The port of its sshd, if that is not `ssh.port`: ~/.ssh/config names another, or `ssh.port` is forwarded."""
+    """The port of the host's sshd, if that is not `ssh.port`.
+
+    They differ if ~/.ssh/config sets another port, or if `ssh.port` is forwarded.
+    """
 
     @property
     def sshd_port(self) -> int:
@@ -145,7 +154,7 @@ class Host:
 
     @property
     def ip(self) -> str:
-        """The IP address behind `address`. It is a name only for a host that nobody has reached or resolved."""
+        """The IP address behind `address`. It is still a host name if the host has never been reached or resolved."""
         return self.place.ip if self.place else self.address
 
     @property

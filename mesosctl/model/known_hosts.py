@@ -1,8 +1,8 @@
-"""Reads host keys from a file in OpenSSH's known_hosts form (sshd(8), SSH_KNOWN_HOSTS FILE FORMAT).
+"""Reads SSH host keys from a file in OpenSSH's known_hosts format (see sshd(8), SSH_KNOWN_HOSTS FILE FORMAT).
 
-A line is `[marker] names type key [comment]`; names are a comma-separated list of names and patterns (`*`, `?`, `!`),
-or a hashed name `|1|salt|hash`; a port other than 22 is written `[name]:port`. The markers are `@revoked` and
-`@cert-authority`.
+A line is `[marker] names type key [comment]`. The marker is `@revoked` or `@cert-authority`. `names` is either a
+comma-separated list of names and patterns (with `*`, `?` and `!`), or a hashed name `|1|salt|hash`. A host whose port
+is not 22 is written `[name]:port`.
 """
 
 from __future__ import annotations
@@ -15,18 +15,18 @@ from mesosctl.support.frozen import frozen
 
 @frozen()
 class HostKeyEntry:
-    """A line of known_hosts that names a host."""
+    """The key in one line of known_hosts."""
 
     key: str
-    """`type base64`"""
+    """The key's type and its base64 text, separated by a space."""
     line: int
     revoked: bool
     authority: bool = False
-    """The key signs host certificates, and is not itself a host's key."""
+    """Whether this is the key of a CA that signs host certificates, and not a host's own key."""
 
 
 class KnownHosts:
-    """The host keys of one file; a file that does not exist has none. Raises OSError."""
+    """The host keys of one known_hosts file. A missing file has none, and an unreadable one raises OSError."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -42,19 +42,21 @@ class KnownHosts:
             self._line(line.split(), number)
 
     def lookup(self, names: Iterable[str], port: int) -> tuple[str, ...]:
-        """The keys (`type base64`) of a host that is known by any of the names at that port, without repeats.
+        """Return the distinct keys (`type base64`) of a host that is known by any of these names at this port.
 
-        A key marked `@revoked` is never among them.
+        Keys that are marked `@revoked` are left out.
         """
         keys = {entry.key: None for name in names for entry in self.entries(name, port)}
         return tuple(key for key in keys if key not in self._revoked)
 
     def entries(self, name: str, port: int) -> list[HostKeyEntry]:
-        """The lines with host keys for a name or address at a port, revoked keys included."""
+        """Return the entries with host keys for a name or address at a port, including revoked keys."""
         return [entry for entry in self._naming(known_name(name, port)) if not entry.authority]
 
     def authorities(self, name: str, port: int) -> list[HostKeyEntry]:
-        """The authorities for a name or address. As in OpenSSH, one without a port counts for every port."""
+        """Return the entries of the CAs for a name or address. As in OpenSSH, one without a port applies to every
+        port.
+        """
         names = dict.fromkeys([known_name(name, port), name.lower()])
         return [entry for known in names for entry in self._naming(known) if entry.authority]
 
@@ -64,20 +66,26 @@ class KnownHosts:
         return frozenset(self._revoked)
 
     def _naming(self, known: str) -> list[HostKeyEntry]:
+        """Return all entries whose names, hash or patterns match a name in the form of `known_name`."""
         entries = list(self._plain.get(known, ()))
         entries += [entry for salt, digest, entry in self._hashed if _hash(salt, known) == digest]
         entries += [entry for patterns, entry in self._patterns if matches(known, patterns)]
         return entries
 
     def _line(self, fields: list[str], number: int) -> None:
+        """Index the key in one line, given as its words, by the line's names. Comments and malformed lines are
+        skipped.
+        """
         revoked, authority = (fields[:1] == [marker] for marker in ("@revoked", "@cert-authority"))
         if revoked or authority:
             fields = fields[1:]
         if len(fields) < 3 or fields[0].startswith(("#", "@")):
             return
+
         names, entry = fields[0].lower(), HostKeyEntry(f"{fields[1]} {fields[2]}", number, revoked, authority)
         if revoked:
             self._revoked.add(entry.key)
+
         if names.startswith("|1|"):
             self._hash_line(fields[0], entry)
         elif any(character in names for character in "*?!"):
@@ -97,7 +105,7 @@ class KnownHosts:
 
 
 def known_name(name: str, port: int) -> str:
-    """A host's name in this format: bare for port 22, `[name]:port` for others."""
+    """Return a host's name as known_hosts writes it: plain for port 22, and `[name]:port` for other ports."""
     return name.lower() if port == 22 else f"[{name.lower()}]:{port}"
 
 
@@ -108,13 +116,14 @@ def _hash(salt: bytes, name: str) -> bytes:
 
 
 def matches(name: str, patterns: Sequence[str]) -> bool:
-    """Whether a list of OpenSSH's patterns (`*`, `?`, `!` to exclude) matches a name."""
+    """Return whether a name matches a list of OpenSSH's patterns, which use `*`, `?`, and `!` to exclude."""
     from fnmatch import fnmatchcase
 
     def match(pattern: str) -> bool:
         if "*" not in pattern and "?" not in pattern:
             return name == pattern
-        return fnmatchcase(name, pattern.replace("[", "[[]"))  # brackets are plain characters here
+        # Escape `[`, which is an ordinary character in OpenSSH's patterns.
+        return fnmatchcase(name, pattern.replace("[", "[[]"))
 
     if any(match(pattern[1:]) for pattern in patterns if pattern.startswith("!")):
         return False

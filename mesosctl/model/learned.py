@@ -1,7 +1,8 @@
 """Stores and applies what only a cluster's hosts can tell: addresses, SSH ports, ZooKeeper ids and unsupported roles.
 
-`resolve_cluster` learns these from the hosts' facts. The control machine keeps a copy, which is applied when the
-inventory is loaded, for commands that gather no facts, such as `status` and `render`.
+`resolve_cluster` learns these from the facts that the hosts report, as a `Learned`. The machine that runs mesosctl
+keeps a copy in the cluster's state folder. That copy is applied whenever the inventory is loaded, so that commands
+which gather no facts, such as `status` and `render`, have these values too.
 """
 
 from __future__ import annotations
@@ -17,7 +18,11 @@ from mesosctl.model.state import ClusterState
 
 
 def apply_to(cluster: AnyCluster, learned: Learned) -> AnyCluster:
-    """Return the cluster with these findings in place of earlier ones. A new ZooKeeper server gets an unused id."""
+    """Return the cluster with these learned values in place of earlier ones.
+
+    Each host gets its address, SSH port and ZooKeeper id, and loses the optional roles that it cannot run. A new
+    ZooKeeper server gets an unused id.
+    """
     if learned == cluster.origins.learned == Learned():
         return cluster
 
@@ -36,6 +41,7 @@ def apply_to(cluster: AnyCluster, learned: Learned) -> AnyCluster:
             left_out.setdefault((role, reasons[host.entry, role]), []).append(host.name)
         hosts.append(_set_roles_and_id(host, frozenset(roles), ids.get(host.address, host.zookeeper_id)))
 
+    # Replace the notes about roles that single hosts lack, and keep those about the whole cluster.
     everywhere = (default for default in cluster.origins.left_out if not default.hosts)
     on_hosts = (LeftOut(key=key_of(role), reason=why, hosts=tuple(names)) for (role, why), names in left_out.items())
     origins = replace(cluster.origins, learned=learned, left_out=(*everywhere, *on_hosts))
@@ -43,14 +49,15 @@ def apply_to(cluster: AnyCluster, learned: Learned) -> AnyCluster:
 
 
 def apply_addresses(hosts: Sequence[Host], places: Sequence[ClusterAddress]) -> tuple[Host, ...]:
-    """Return the hosts with these addresses instead of earlier ones. An address that the inventory gives stays."""
+    """Return the hosts with these learned addresses instead of earlier ones. An address from the inventory is kept."""
     by_entry = {place.entry: place for place in places}
 
     def apply_address(host: Host) -> Host:
         place = by_entry.get(host.entry)
         if host.place and host.place.kind is AddressKind.GIVEN:
             place = replace(host.place, agent_listens_on_all=bool(place and place.agent_listens_on_all))
-        elif place and place.kind is AddressKind.GIVEN:  # the inventory no longer says so
+        # The inventory used to give this address, but no longer does.
+        elif place and place.kind is AddressKind.GIVEN:
             place = None
         return (
             host if place == host.place else replace(host, place=place, address=place.address if place else host.entry)
@@ -60,7 +67,7 @@ def apply_addresses(hosts: Sequence[Host], places: Sequence[ClusterAddress]) -> 
 
 
 def optional_roles(cluster: DeclaredCluster, host: Host) -> Iterator[Role]:
-    """Yield the roles that a host loses if its system cannot run them. Its only role is never one of them."""
+    """Yield the roles that a host would lose if its system could not run them. A host never loses its only role."""
     if host.with_names and host.has(Role.AGENT) and key_of(Role.NAMES) in cluster.origins.edition:
         yield Role.NAMES
     declared = _declared_roles(host)
@@ -68,17 +75,18 @@ def optional_roles(cluster: DeclaredCluster, host: Host) -> Iterator[Role]:
 
 
 def key_of(role: Role) -> str:
-    """Return what a note calls the setting that gives hosts this role."""
+    """Return how a note about left-out defaults refers to the setting that gives hosts this role."""
     return "names.enabled" if role is Role.NAMES else f"the role {role}"
 
 
 def next_zookeeper_id(cluster: DeclaredCluster) -> int:
-    """Return an id above all that the ensemble has, or has had."""
+    """Return a ZooKeeper id that is higher than all that the ensemble has or has had."""
     present = (host.zookeeper_id or 0 for host in cluster.hosts)
     return max((0, *present, *cluster.origins.learned.zookeeper.retired)) + 1
 
 
 def _declared_roles(host: Host) -> frozenset[Role]:
+    """Return the roles that the inventory gives a host, including those that were left out."""
     return host.roles | (host.left_out - {Role.NAMES})
 
 
@@ -104,12 +112,13 @@ def _assign_ids_by_address(cluster: DeclaredCluster, known: ZooKeeperIds) -> Map
 
 
 def read(state: ClusterState) -> Learned:
-    """Return the control machine's copy. A damaged one counts as missing, because the next run writes it again."""
+    """Return the values in the state folder. A damaged file counts as missing, because the next run writes it again."""
     try:
         text = state.learned.read_bytes()
     except OSError:
         return Learned()
-    import json  # most clusters have no such file, and every command comes here
+    # Imported here, because every command calls this function, and most clusters have no such file.
+    import json
 
     try:
         stored = json.loads(text)

@@ -1,4 +1,7 @@
-"""Marathon: the section `marathon`."""
+"""The inventory's section `marathon`, which configures Marathon on the hosts with that role.
+
+Each field is a key of that section. `setting(...)` gives its default, the kind of its value, and its description.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +45,7 @@ class MarathonSettings:
 
     @property
     def keystore(self) -> str:
-        """The path of the certificate of a secured cluster's Marathon."""
+        """The path of the keystore with Marathon's certificate in a secured cluster."""
         return f"{self.home}/conf/keystore.p12"
 
     @property

@@ -1,4 +1,8 @@
-"""The Mesos masters and agents: the section `mesos`."""
+"""The inventory's section `mesos` and its subsections, which configure the Mesos masters and agents.
+
+Each field that is declared with `setting(...)` or `inventory_key(...)` is a key, with its default, the kind of its
+value, and its description. "The loader" is `mesosctl.inventory`, which reads the file into these classes.
+"""
 
 from __future__ import annotations
 
@@ -88,7 +92,7 @@ class Authentication:
         None, form.PRINCIPAL, "The principal with which agents authenticate. Default: they need none."
     )
     marathon: str | None = setting(None, form.PRINCIPAL, "The principal that Marathon registers with.")
-    """With None, Marathon shows no principal."""
+    """With None, Marathon registers without a principal."""
     frameworks: bool = setting(True, BOOLEAN, "Frameworks need a credential.")
     operators: str = setting(
         "changes",
@@ -129,7 +133,7 @@ class Mesos:
     cluster: str = setting(
         "", Text("a name"), "Name that the master shows. Default: the cluster's name.", key_default=None
     )
-    """The loader replaces an empty name."""
+    """If this is empty, the loader replaces it with the cluster's name."""
     log_dir: str = setting("/var/log/mesos", form.DIRECTORY, "Directory of the logs.")
     zk_path: str = setting("/mesos", form.ZK_PATH, "Path of the masters in ZooKeeper.")
     quorum: int = setting(
@@ -163,6 +167,6 @@ class SharedLogin:
     """The progress of a cluster in replacing the credential that all agents shared in earlier releases."""
 
     accepted: bool | None = None
-    """Whether the masters accept the shared credential. With None, each master keeps doing what it does."""
+    """Whether the masters should accept the shared credential. With None, each master keeps its current setting."""
     agents: frozenset[str] = frozenset()
     """The hosts that still have to use the shared credential."""

@@ -1,4 +1,7 @@
-"""DNS names and virtual IP addresses (VIPs) for tasks: the section `names`."""
+"""The inventory's section `names`: DNS names and virtual IP addresses (VIPs) with which tasks find each other.
+
+Each field is a key of that section. `setting(...)` gives its default, the kind of its value, and its description.
+"""
 
 from __future__ import annotations
 

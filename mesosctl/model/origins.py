@@ -1,4 +1,8 @@
-"""Which parts of a cluster its inventory does not spell out, and where they come from instead."""
+"""Records which parts of a cluster its inventory does not state, and where they come from instead.
+
+Some come from the "edition", the numbered set of defaults that the key `defaults` selects. Others are learned from the
+hosts, such as their addresses and ZooKeeper ids. `Cluster.origins` holds an `Origins`.
+"""
 
 from __future__ import annotations
 
@@ -12,26 +16,26 @@ from mesosctl.support.text import host_list
 
 @frozen(kw_only=True)
 class LeftOut:
-    """A default that the cluster, or some of its hosts, cannot have."""
+    """A default that is not applied, because the cluster or some of its hosts cannot support it."""
 
     key: str
     reason: str
     hosts: tuple[str, ...] = ()
-    """Empty if no host has it."""
+    """The hosts on which it is left out. It is empty if the default is left out in the whole cluster."""
 
 
 @frozen(kw_only=True)
 class ZooKeeperIds:
-    """The ids that an ensemble has given out."""
+    """The ids that a ZooKeeper ensemble has assigned to its servers."""
 
     servers: tuple[tuple[int, str], ...] = ()
-    """Each id with the address of its server. Empty if the inventory has the ids."""
+    """Each id with the address of its server. It is empty if the inventory sets the ids itself."""
     retired: tuple[int, ...] = ()
-    """Those of former servers, which no other server gets."""
+    """The ids of former servers, which are never reused."""
 
 
 class Unsupported(NamedTuple):
-    """A role that a host cannot have. `address` is its entry."""
+    """A role that a host cannot run. `address` is the host's address as the inventory lists it."""
 
     address: str
     role: str
@@ -40,25 +44,39 @@ class Unsupported(NamedTuple):
 
 @frozen(kw_only=True)
 class Learned:
-    """What only the hosts can tell. A run reads it from their facts; other commands use what the last run saw."""
+    """The values that only the hosts can tell.
+
+    A command that gathers the hosts' facts reads them from those. Other commands use what the last such run stored.
+    """
 
     zookeeper: ZooKeeperIds = ZooKeeperIds()
     unsupported: tuple[Unsupported, ...] = ()
     places: tuple[ClusterAddress, ...] = ()
+    """The address at which the other hosts reach each host that the inventory lists by something else."""
     ssh_ports: tuple[tuple[str, int], ...] = ()
-    """The name of each host whose sshd does not listen on its `ssh.port`, with the port on which it does."""
+    """The name and the real SSH port of each host whose sshd does not listen on its `ssh.port`."""
 
 
 @frozen(kw_only=True)
 class Origins:
+    """What a cluster's inventory leaves out, and what has been filled in for it."""
+
     has_lists: bool = False
-    """The inventory lists its hosts by role. It then has no ZooKeeper ids: the hosts record them."""
+    """Whether the inventory lists its hosts by role. It then has no ZooKeeper ids, and the hosts record them
+    instead.
+    """
     is_unnamed: bool = False
-    """The inventory has no name yet. The first command that changes the cluster writes `Cluster.name` into it."""
+    """Whether the inventory has no name yet. The first command that changes the cluster writes `Cluster.name` into
+    it.
+    """
     omits_selinux: bool = False
-    """The inventory sets no SELinux mode. The default is then an upper limit, which turns SELinux on nowhere."""
+    """Whether the inventory sets no SELinux mode. The default is then only an upper limit, and never turns SELinux
+    on.
+    """
     omits_edition: bool = False
-    """The inventory has lists and names no edition of the defaults. The cluster then has the one that it records."""
+    """Whether the inventory has lists but names no edition. The cluster then has the edition that its servers
+    recorded.
+    """
     overridden: frozenset[str] = frozenset()
     """The keys of any edition that the inventory sets itself."""
     edition: frozenset[str] = frozenset()
@@ -70,7 +88,7 @@ class Origins:
 
 
 def notes(left_out: Iterable[LeftOut]) -> list[str]:
-    """A sentence for each reason why defaults are left out."""
+    """Return a sentence for each reason why defaults are left out, which lists their keys."""
     keys: dict[tuple[str, tuple[str, ...]], list[str]] = {}
     for default in left_out:
         keys.setdefault((default.reason, default.hosts), []).append(default.key)

@@ -1,4 +1,7 @@
-"""Private files on the control machine, written atomically by one process at a time."""
+"""Writes private files, such as keys and passwords, in a cluster's state folder on the machine that runs mesosctl.
+
+Each file is replaced atomically, and only its owner can read it. A lock on the folder lets one process write at a time.
+"""
 
 from __future__ import annotations
 
@@ -19,9 +22,9 @@ PRIVATE = 0o600
 
 @contextmanager
 def state_folder(state: ClusterState) -> Iterator[None]:
-    """Hold the cluster's state folder, created if it is missing, against other writers.
+    """Hold an exclusive lock on the cluster's state folder during the block, and create the folder if it is missing.
 
-    Raises MesosctlError if it cannot be read or written.
+    An OSError, including one from the block, is raised as MesosctlError.
     """
     try:
         make_folder(state.folder, 0o700)
@@ -40,7 +43,10 @@ def state_folder(state: ClusterState) -> Iterator[None]:
 
 
 def keep_copy(path: Path, suffix: str) -> None:
-    """Copy a file to its name with a suffix. An earlier copy there gets a number. Raises OSError."""
+    """Copy a file to its name plus `suffix`. A different earlier copy is kept too, under a numbered name.
+
+    Raise OSError if that fails.
+    """
     copy, content = path.with_name(path.name + suffix), path.read_bytes()
     if copy.exists() and copy.read_bytes() != content:
         numbered = (copy.with_name(f"{copy.name}.{number}") for number in itertools.count(1))
@@ -49,5 +55,5 @@ def keep_copy(path: Path, suffix: str) -> None:
 
 
 def write_private(path: Path, content: str | bytes) -> None:
-    """Replace the content of a file that only its owner may read. Raises OSError."""
+    """Atomically replace the content of a file that only its owner may read. Raise OSError if that fails."""
     write_atomically(path, content, mode=PRIVATE)
