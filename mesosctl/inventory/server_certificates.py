@@ -98,13 +98,13 @@ def _weak_key(certificate: Certificate) -> ChainFlaw | None:
     from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePublicKey
 
     key = certificate.public_key()
-    fewest = _FEWEST_CURVE_BITS if isinstance(key, EllipticCurvePublicKey) else _FEWEST_BITS
+    minimum_bits = _FEWEST_CURVE_BITS if isinstance(key, EllipticCurvePublicKey) else _FEWEST_BITS
     # Ed25519 and Ed448 keys have a fixed size, and no `key_size`.
-    bits = getattr(key, "key_size", fewest)
-    if bits >= fewest:
+    bits = getattr(key, "key_size", minimum_bits)
+    if bits >= minimum_bits:
         return None
     description = f"has a key of {bits} bits ({certificate.subject.rfc4514_string()}), which HAProxy refuses"
-    return ChainFlaw(description, f"a new certificate with a key of at least {fewest} bits")
+    return ChainFlaw(description, f"a new certificate with a key of at least {minimum_bits} bits")
 
 
 def _weak_signature(certificate: Certificate) -> ChainFlaw | None:

@@ -56,7 +56,8 @@ class Source:
 
     def problems(self, findings: Iterable[UnplacedProblem]) -> tuple[InventoryProblem, ...]:
         """Return the findings in the order of the file, each with the file, its position and the masked line."""
-        return tuple(sorted((self._problem(f) for f in findings), key=lambda p: (p.line, p.column, p.message)))
+        problems = [self._problem(finding) for finding in findings]
+        return tuple(sorted(problems, key=lambda problem: (problem.line, problem.column, problem.message)))
 
     def _problem(self, finding: UnplacedProblem) -> InventoryProblem:
         """Return one finding with its line, in which secrets are masked. A position outside the text is moved into
@@ -68,8 +69,8 @@ class Source:
         if finding.mark.line > len(self.lines):
             column = len(text) + 1
 
-        shown = self._hidden.get(line, len(text) + 1) - 1
-        source, caret = _masked(text[:shown] + (_MASK if shown < len(text) else ""), column - 1)
+        visible_length = self._hidden.get(line, len(text) + 1) - 1
+        source, caret = _masked(text[:visible_length] + (_MASK if visible_length < len(text) else ""), column - 1)
         return InventoryProblem(
             severity=finding.severity,
             file=self.path,

@@ -74,13 +74,13 @@ class HostList(ListOf):
 
 def suggest_entry(variables: Mapping[str, str]) -> str:
     """Return the entry for a host that is described with the keys of other tools, or "" if they identify no host."""
-    given = {key.removeprefix("ansible_").removeprefix("ssh_"): value for key, value in variables.items()}
-    address = next((given[key] for key in ("address", "ip", "host", "hostname", "name") if key in given), None)
+    fields = {key.removeprefix("ansible_").removeprefix("ssh_"): value for key, value in variables.items()}
+    address = next((fields[key] for key in ("address", "ip", "host", "hostname", "name") if key in fields), None)
     if not address:
         return ""
-    name = given.get("name", address)
-    port = int(given["port"]) if re.fullmatch(r"[0-9]{1,5}", given.get("port", "")) else None
-    return host_entry.text(HostEntry(address, None if name == address else name, given.get("user"), port))
+    name = fields.get("name", address)
+    port = int(fields["port"]) if re.fullmatch(r"[0-9]{1,5}", fields.get("port", "")) else None
+    return host_entry.text(HostEntry(address, None if name == address else name, fields.get("user"), port))
 
 
 def _create_list_key(role: Role, doc: str, example: str, *synonyms: str) -> Key:
@@ -109,24 +109,27 @@ def normalize_list_keys(root: nodes.Node) -> nodes.Node:
     """Return the document with `ingress: [HOST…]` renamed to `ingresses`, and likewise the other `ALSO_SECTIONS`."""
     if not isinstance(root, nodes.Mapping) or "hosts" in root.entries:
         return root
-    renamed = {
-        str(role): LISTS[role]
-        for role in ALSO_SECTIONS
-        if role in root.entries and LISTS[role] not in root.entries and _lists_hosts(root.entries[role][1])
-    }
-    return nodes.Mapping(root.mark, {renamed.get(word, word): entry for word, entry in root.entries.items()})
+
+    new_keys: dict[str, str] = {}
+    for role in ALSO_SECTIONS:
+        can_rename = role in root.entries and LISTS[role] not in root.entries
+        if can_rename and _lists_hosts(root.entries[role][1]):
+            new_keys[str(role)] = LISTS[role]
+    return nodes.Mapping(root.mark, {new_keys.get(word, word): entry for word, entry in root.entries.items()})
 
 
 def find_list_keys(root: nodes.Node | None) -> list[str]:
     """Return the keys of a document that list hosts, as the document spells them."""
     if not isinstance(root, nodes.Mapping):
         return []
-    words = {word for key in KEYS for word in (key.name, *key.synonyms)}
-    return [
-        word
-        for word, (_, node) in root.entries.items()
-        if word in words or (word in ALSO_SECTIONS and _lists_hosts(node))
-    ]
+
+    spellings = {word for key in KEYS for word in (key.name, *key.synonyms)}
+    list_keys: list[str] = []
+    for word, (_, node) in root.entries.items():
+        is_list_in_place_of_section = word in ALSO_SECTIONS and _lists_hosts(node)
+        if word in spellings or is_list_in_place_of_section:
+            list_keys.append(word)
+    return list_keys
 
 
 def find_list_key(root: nodes.Node | None, role: Role) -> str | None:

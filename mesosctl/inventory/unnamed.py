@@ -26,16 +26,16 @@ def provisional_name(path: Path, masters: Iterable[str]) -> str:
 
     `masters` are the addresses of its masters.
     """
-    addresses, place = sorted(masters), os.path.realpath(path)
+    addresses, real_path = sorted(masters), os.path.realpath(path)
 
     # Look for a cluster that was used with this file, and that has one of these masters among its servers.
-    for noted in sorted(state_home().glob(f"*/{ClusterState(Path()).inventories.name}")):
-        record = read_cached(ClusterState(noted.parent)) if place in lines_of(noted) else None
+    for inventory_list in sorted(state_home().glob(f"*/{ClusterState(Path()).inventories.name}")):
+        record = read_cached(ClusterState(inventory_list.parent)) if real_path in lines_of(inventory_list) else None
         if record and any(member.is_server and member.address in addresses for member in record.members):
             # The folders of several clusters with the same name are NAME, NAME+2 and so on.
-            return noted.parent.name.partition("+")[0]
+            return inventory_list.parent.name.partition("+")[0]
 
-    seed = os.fsencode("\n".join((_machine_id(), place, *addresses)))
+    seed = os.fsencode("\n".join((_machine_id(), real_path, *addresses)))
     names = (f"mesos-{hashlib.sha256(b'%d %s' % (attempt, seed)).hexdigest()[:10]}" for attempt in count())
     return next(name for name in names if not _has_other_servers(ClusterState(state_home() / name), addresses))
 

@@ -36,15 +36,17 @@ def apply_to(cluster: AnyCluster, learned: Learned) -> AnyCluster:
     for host in cluster.hosts:
         if host.learned_ssh_port != ssh_ports.get(host.name):
             host = replace(host, learned_ssh_port=ssh_ports.get(host.name))
-        roles = [role for role in optional_roles(cluster, host) if (host.entry, role) in reasons]
-        for role in roles:
+        unsupported_roles = [role for role in optional_roles(cluster, host) if (host.entry, role) in reasons]
+        for role in unsupported_roles:
             left_out.setdefault((role, reasons[host.entry, role]), []).append(host.name)
-        hosts.append(_set_roles_and_id(host, frozenset(roles), ids.get(host.address, host.zookeeper_id)))
+        hosts.append(_set_roles_and_id(host, frozenset(unsupported_roles), ids.get(host.address, host.zookeeper_id)))
 
     # Replace the notes about roles that single hosts lack, and keep those about the whole cluster.
-    everywhere = (default for default in cluster.origins.left_out if not default.hosts)
-    on_hosts = (LeftOut(key=key_of(role), reason=why, hosts=tuple(names)) for (role, why), names in left_out.items())
-    origins = replace(cluster.origins, learned=learned, left_out=(*everywhere, *on_hosts))
+    cluster_wide = (default for default in cluster.origins.left_out if not default.hosts)
+    on_hosts = (
+        LeftOut(key=key_of(role), reason=reason, hosts=tuple(names)) for (role, reason), names in left_out.items()
+    )
+    origins = replace(cluster.origins, learned=learned, left_out=(*cluster_wide, *on_hosts))
     return replace(cluster, hosts=tuple(hosts), origins=origins)
 
 

@@ -89,11 +89,11 @@ class Origins:
 
 def notes(left_out: Iterable[LeftOut]) -> list[str]:
     """Return a sentence for each reason why defaults are left out, which lists their keys."""
-    keys: dict[tuple[str, tuple[str, ...]], list[str]] = {}
+    keys_by_reason: dict[tuple[str, tuple[str, ...]], list[str]] = {}
     for default in left_out:
-        keys.setdefault((default.reason, default.hosts), []).append(default.key)
+        keys_by_reason.setdefault((default.reason, default.hosts), []).append(default.key)
     sentences = []
-    for (reason, hosts), names in keys.items():
+    for (reason, hosts), keys in keys_by_reason.items():
         where = f" on {host_list(list(hosts), 60)}" if hosts else ""
-        sentences.append(f"left out{where}, because {reason}: {', '.join(names)}")
+        sentences.append(f"left out{where}, because {reason}: {', '.join(keys)}")
     return sentences
