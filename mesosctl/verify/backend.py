@@ -1,6 +1,8 @@
-"""Connects testinfra to hosts over the connections that all commands of mesosctl use.
+"""A testinfra backend that runs the commands of `mesosctl verify` over mesosctl's own SSH connections.
 
-It behaves like testinfra's own SSH backend for root; tests/integration/test_testinfra_backend.py compares the two.
+testinfra is the pytest plugin in which the acceptance checks are written. With this backend they reach a host in the
+same way as every other mesosctl command. It behaves like testinfra's own SSH backend logged in as root;
+tests/integration/test_testinfra_backend.py compares the two.
 """
 
 from __future__ import annotations
@@ -16,17 +18,20 @@ from mesosctl.engine.command import run_command
 from mesosctl.transport import Connection
 
 COMMAND_SECONDS = 60.0
-"""A check reads the present state, and waits for nothing."""
+"""The timeout of one command. It can be short, because a check only reads the current state and never waits."""
 
 ENGLISH_MESSAGES = '[ -z "${LC_ALL:-}" ] || export LANG="$LC_ALL"; unset LC_ALL; export LC_MESSAGES=C'
-"""Checks read what programs say. The character set stays the host's, or `ls` would garble names that are not ASCII."""
+"""Shell code that makes programs print their messages in English, because checks parse them.
+
+The host's character set is kept. Otherwise `ls` would garble names that are not ASCII.
+"""
 
 
 class SuiteHost(Host):  # type: ignore[misc]
-    """testinfra's host, whose failures contain the error message of the command."""
+    """A testinfra host that reports a failed command with the command's own error message."""
 
     def check_output(self, command: str, *args: str, **_: Any) -> str:
-        """The output of a command, without the line breaks at its end. Raises AssertionError if it failed."""
+        """Return a command's output without trailing line breaks. Raises AssertionError if the command fails."""
         out = self.run(command, *args)
         if out.rc != 0:
             said = out.stderr.strip().splitlines()
@@ -45,7 +50,10 @@ class Backend(BaseBackend):  # type: ignore[misc]
         self._encoding = "utf-8"
 
     def run(self, command: str, *args: str, **_: Any) -> CommandResult:
-        """Raises TransportError if the connection is lost, or the answer is incomplete."""
+        """Run a command on the host, and return its exit status and exact output.
+
+        Raises TransportError if the connection is lost, or if the response is incomplete.
+        """
         text = self.get_command(command, *args)  # `host.sudo` replaces this method
         lines: list[str] = []
         ended = run_command(
@@ -61,24 +69,28 @@ class Backend(BaseBackend):  # type: ignore[misc]
         )
 
     def get_sudo_command(self, command: str, sudo_user: str | None) -> str:
-        """The command as another user. Root stays root without sudo, which a host need not have."""
+        """Return the command wrapped to run as `sudo_user`, or as root if that is None.
+
+        If the session is already root's, sudo is not used for root, because a host need not have it installed.
+        """
         with_sudo = str(super().get_sudo_command(command, sudo_user))
         if sudo_user is not None:
             return with_sudo
         return f'if [ "$(id -u)" = 0 ]; then /bin/sh -c {shlex.quote(command)}; else {with_sudo}; fi'
 
     def decode(self, data: bytes) -> str:
-        """A comment in Latin-1 must not fail the check of a file's settings."""
+        """Decode output leniently, so that a Latin-1 comment in a file does not fail the check of its settings."""
         return data.decode(self.encoding, errors="replace")
 
 
 def _with_encoded_outputs(command: str) -> str:
-    """A script that runs a command and ends with its status, with each of its outputs in base64.
+    """Return a script that runs `command`, encodes its stdout and its stderr in base64, and exits with its status.
 
-    The connection carries lines of text, but `file.content` and `stdout_bytes` must be exact. Descriptor 3 takes the
-    command's output past the encoder of its errors, 4 takes its status out of the pipes, and 5 is the script's output.
+    The connection carries lines of text, but testinfra's `file.content` and `stdout_bytes` must be exact. The script
+    uses three extra file descriptors: 3 carries the command's stdout past the encoder of its stderr, 4 carries its exit
+    status out of the pipelines, and 5 is the script's own stdout.
     """
-    # A shell says "Killed" when a signal ends its child; that must not count as the command's output.
+    # A shell prints "Killed" when its child dies from a signal. That must not become part of the command's output.
     run = f"(exec 2>&1 >&3 3>&- 4>&- 5>&-; eval {shlex.quote(command)}); echo $? >&4"
     encoded = f"{{ {{ {run}; }} 2>/dev/null | base64 >&2; }} 3>&1 | base64 >&5"
     return f'{{ status=$({{ {encoded}; }} 4>&1); }} 5>&1\nexit "$status"'

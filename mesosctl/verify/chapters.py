@@ -1,4 +1,9 @@
-"""The chapters of the install guide, and which of them a run of `verify` has not checked."""
+"""Works out which chapters of the install guide a run of `mesosctl verify` has not checked, and why.
+
+Each acceptance check belongs to a chapter of docs/install-guide.md. A run can pass although it has skipped a whole
+chapter, for example because the inventory declares no proxy. The report lists each such gap as an `Omission`. A
+"shipped" test is one that comes with mesosctl, as opposed to a user's own.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +15,7 @@ from mesosctl.model import Cluster, Role, SelinuxMode
 from mesosctl.verify.results import NOT_APPLICABLE, CheckOutcome, Omission
 
 MANAGED_FILES = "Managed files"
-"""Stands for a chapter where the comparison of files is listed as not checked."""
+"""The title used in place of a chapter's when the comparison of the files that mesosctl manages was left out."""
 MANAGED_FILES_TEST = "test_managed_files"
 
 UNREACHED = "its hosts could not be reached"
@@ -34,6 +39,7 @@ class Chapter:
 
 
 def _require(condition: Callable[[Cluster], object], reason: str) -> Obstacle:
+    """Return an `Obstacle` that reports `reason` for a cluster that does not meet `condition`."""
     return lambda cluster: "" if condition(cluster) else reason
 
 
@@ -94,10 +100,10 @@ GUIDE = (
 def list_omissions(
     cluster: Cluster, selected: Collection[str], outcomes: Sequence[CheckOutcome], *, compared: Collection[str] = ()
 ) -> list[Omission]:
-    """Return the chapters of which no check passed or failed, and the hosts whose files were not compared.
+    """Return the chapters in which no check has passed or failed, and the hosts whose files were not compared.
 
-    `selected` has the names of the shipped tests that were to run, and `outcomes` their results. `compared` has the
-    names of the hosts whose files were to be compared.
+    `selected` has the names of the shipped tests that were meant to run, and `outcomes` has their results. `compared`
+    has the names of the hosts whose managed files were meant to be compared with the inventory.
     """
     omissions = []
     for chapter in GUIDE:

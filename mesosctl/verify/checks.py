@@ -1,12 +1,12 @@
-"""Marks a test of the suite with the hosts that it applies to.
+r"""The `@check` decorator, which says to which hosts and clusters an acceptance test of `mesosctl verify` applies.
 
     @check(Role.MASTER)
     def test_unit(host: Host) -> None:
         \"\"\"The master starts with the host\"\"\"
 
-The docstring says what must be true, in the words of the report. Such a test runs once for each host with the role:
-`node` is the inventory's host, `host` is testinfra's. With `once=True` it runs once for the whole cluster, and reaches
-hosts through the fixture `on`.
+The test's docstring states what must be true, and is printed in the report. The test runs once for each host with the
+role. Its fixture `node` is that host in the inventory, and `host` is the testinfra object that runs commands on it.
+With `once=True` the test runs once for the whole cluster, and reaches hosts through the fixture `on`.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ When = Callable[[Cluster], bool]
 
 MARK = "check"
 CHAPTERS = ("SSH", "Proxy", "SELinux", "Firewall", "Docker", "ZooKeeper", "Mesos", "HA", "Marathon", "Files")
-"""In the order in which they build on each other and are reported. Others follow."""
+"""The titles by which the report groups checks, in the order in which they build on each other. Others come last."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,13 +32,17 @@ class Scope:
     """The hosts and clusters that a test applies to."""
 
     role: Role | None
-    """Hosts with it; None: all hosts."""
+    """The role that a host must have, or None for all hosts."""
     when: When | None
-    """Clusters that it applies to; None: all."""
+    """The condition that the cluster must meet, or None for all clusters."""
     once: bool
+    """Whether the test runs once for the whole cluster, instead of once for each host."""
 
     def applies(self, cluster: Cluster, host: Host | None, role: Role | None) -> bool:
-        """Whether the check is for a host (None: for the whole cluster). `role` restricts it to one role."""
+        """Return whether the test should run for `host`, or for the whole cluster if that is None.
+
+        `role` is the value of `--role`. If it is given, only the tests for exactly that role apply.
+        """
         if self.when and not self.when(cluster):
             return False
         if role and self.role is not role:
@@ -49,5 +53,5 @@ class Scope:
 
 
 def check(role: Role | None = None, *, when: When | None = None, once: bool = False) -> Callable[[Test], Test]:
-    """Mark a test of the suite."""
+    """Return a decorator that marks a test with its `Scope`."""
     return pytest.mark.check(Scope(role, when, once))

@@ -1,7 +1,15 @@
-"""The fixtures of acceptance tests: `cluster`, `node`, `host`, `on` and `ask`, and the hosts that a test runs for.
+"""Provides the pytest fixtures of the acceptance tests, and decides for which hosts each test runs.
 
-A test that takes `host` (testinfra's) or `node` (the inventory's) runs once for each host, or only for those that its
-`@check` and its module's `testinfra_hosts` name. Any other test runs once.
+`mesosctl verify` and the plugin for a user's own pytest run (`plugin.py`) both build on `Fixtures`. The fixtures are:
+
+- `cluster`: the cluster that the inventory declares.
+- `node`: the inventory's entry for the host that is being tested.
+- `host`: the testinfra object that runs commands on that host.
+- `on`: a function that returns such an object for any node.
+- `ask`: a function that sends an HTTP request to a service of the cluster.
+
+A test that takes `host` or `node` runs once for each host. Its `@check` decorator and its module's `testinfra_hosts`
+can narrow that down. Any other test runs once.
 """
 
 from __future__ import annotations
@@ -29,16 +37,20 @@ from mesosctl.verify.results import WHOLE
 
 
 class Fixtures:
-    """A plugin of pytest with the fixtures for some hosts of a cluster. `role`: only tests of hosts with it."""
+    """A pytest plugin that provides the fixtures for the hosts `nodes`, and keeps an SSH connection to each.
+
+    With `role`, only the tests for that role are run.
+    """
 
     def __init__(self, cluster: Cluster, nodes: Sequence[Node], role: Role | None = None) -> None:
         self._cluster, self._nodes, self._role = cluster, nodes, role
         self._transport = SshTransport(cluster)
         self._hosts: dict[str, Host] = {}
         self._lost: dict[str, TransportError] = {}
+        """The error of each host that could not be reached, so that it is not tried again for every test."""
         self._file_comparisons: Mapping[str, FileComparison] | None = None
         self._place = WHOLE
-        """The host that the present test is for."""
+        """The name of the host that the current test is for, or `WHOLE` if it is for the whole cluster."""
 
     def pytest_configure(self, config: pytest.Config) -> None:
         config.addinivalue_line("markers", f"{MARK}(check): what the test is about")
@@ -56,7 +68,10 @@ class Fixtures:
             metafunc.parametrize("node", nodes, ids=[node.name for node in nodes])
 
     def _select_nodes(self, metafunc: pytest.Metafunc) -> Sequence[Node]:
-        """Return the run's hosts that a module's `testinfra_hosts` names. As in testinfra, `--hosts` overrides it."""
+        """Return those of the run's hosts that the test module's `testinfra_hosts` lists.
+
+        As in testinfra, the option `--hosts` overrides that variable.
+        """
         if metafunc.config.getoption("hosts", None):
             return self._nodes
 
@@ -80,18 +95,24 @@ class Fixtures:
         return self._file_comparisons
 
     def is_wanted(self, item: pytest.Item) -> bool:
-        """Whether a test applies to the cluster and the chosen hosts."""
+        """Return whether a test applies to this cluster and to the selected hosts."""
         check = check_of(item)
         if check.once:
             return set(self._nodes) == set(self._cluster.hosts) and check.applies(self._cluster, None, self._role)
-        return place_of(item) != WHOLE  # pytest creates the test without a host if none matches
+        # If no host matches, pytest still creates the test once, without a host.
+        return place_of(item) != WHOLE
 
     def _request(self, node: Node, role: Role, path: str) -> HttpAnswer:
+        """Implement the fixture `ask`: request `path` from the service that `node` runs for `role`."""
         return get(self._asking(node), self._cluster, node, role, path, sender=self._place)
 
     def _asking(self, node: Node) -> Host:
-        """The host that sends a request to a node's program: the node itself, as its own programs do. For checks of
-        the whole cluster it may be another host if the node cannot be reached, but none that must not see passwords."""
+        """Return the host from which to send an HTTP request to a service on `node`.
+
+        In a test of one host, that host sends the request, as its own programs would. In a test of the whole cluster,
+        `node` itself does. If it cannot be reached, another host is used, but in a secured cluster only a server (a
+        host with ZooKeeper, a master or Marathon), because other hosts must not see the passwords.
+        """
         if self._place != WHOLE:
             return self._on(self._cluster.host(self._place))
         for candidate in (node, *(host for host in self._cluster.hosts if host.is_server or not self._cluster.vault)):
@@ -100,6 +121,7 @@ class Fixtures:
         return self._on(node)
 
     def _on(self, node: Node) -> Host:
+        """Return the testinfra host for a node, connecting on first use. Raises TransportError if it is unreachable."""
         if node.name in self._lost:
             raise self._lost[node.name]
         if node.name not in self._hosts:
@@ -122,7 +144,10 @@ def find_module_hosts(cluster: Cluster, test: pytest.Function) -> Sequence[Node]
 
 
 def check_of(item: pytest.Item) -> Scope:
-    """The `@check` of a test; one without it is for all hosts, or for the whole cluster."""
+    """Return the scope from a test's `@check`.
+
+    A test without that decorator applies to all hosts if it uses `node` or `host`, and otherwise runs once.
+    """
     mark = item.get_closest_marker(MARK)
     if not mark:
         assert isinstance(item, pytest.Function)
@@ -132,7 +157,7 @@ def check_of(item: pytest.Item) -> Scope:
 
 
 def place_of(item: pytest.Item) -> str:
-    """The name of the host that a test is for."""
+    """Return the name of the host that a test is for, or `WHOLE` if it has none."""
     assert isinstance(item, pytest.Function)
     node = item.callspec.params.get("node") if hasattr(item, "callspec") else None
     return node.name if isinstance(node, Node) else WHOLE

@@ -1,4 +1,7 @@
-"""Resolves the names of the cluster's hosts on one of them."""
+"""Looks up the names of the cluster's hosts on one of those hosts, for the acceptance checks of `mesosctl verify`.
+
+A `Node` is a host's entry in the inventory. A `Host` is the testinfra object that runs commands on a host.
+"""
 
 from __future__ import annotations
 
@@ -13,10 +16,14 @@ NAMES_AT_ONCE = 50
 
 
 def look_up(host: Host, nodes: Sequence[Node]) -> Iterator[tuple[Node, set[str]]]:
-    """Each node with the addresses that its name has on a host, many nodes to a round trip."""
+    """Yield each node with the addresses to which its name resolves on `host`. The set is empty for an unknown name.
+
+    Up to `NAMES_AT_ONCE` names are resolved with one command, to save round trips.
+    """
     while nodes:
         names = shlex.join(node.name for node in nodes[:NAMES_AT_ONCE])
-        # A name server may take long for each unknown name, so the first of them ends the command.
+        # A name server may take long for each unknown name. The command stops at the first one, so that it does not
+        # time out, and the next command continues after it.
         printed = host.run(f'for name in {names}; do getent ahosts "$name" || break; echo ,; done').stdout
         answers = printed.split(",\n")[:NAMES_AT_ONCE]
         for node, answer in zip(nodes, answers, strict=False):

@@ -1,4 +1,7 @@
-"""Finds the inventory's hosts that testinfra's `--hosts` or `testinfra_hosts` refers to."""
+"""Finds the inventory's hosts that testinfra's option `--hosts` or a module's `testinfra_hosts` refers to.
+
+This lets existing testinfra tests choose their hosts in the usual way when they run with mesosctl's fixtures.
+"""
 
 from __future__ import annotations
 
@@ -10,15 +13,17 @@ from mesosctl.errors import UsageError
 from mesosctl.model import Cluster, Host
 
 SPEC = re.compile(r"(?:[\w+-]+://)?(?:[^@]*@)?(?P<name>.*?)(?::\d+)?(?:\?\w+=.*)?")
-"""`m1`, `ssh://root@m1:22` or `ansible://zookeeper?force_ansible=true`. Only the name counts, because the inventory
-says how to log in."""
+"""Matches a testinfra host specification: `m1`, `ssh://root@m1:22` or `ansible://zookeeper?force_ansible=true`.
+
+Only the name is used, because the inventory says how to log in.
+"""
 
 
 def select_hosts(cluster: Cluster, specs: Iterable[str], *, source: str) -> list[Host]:
-    """Return the hosts that the specifications name, in the inventory's order.
+    """Return the hosts that the specifications refer to, in the inventory's order.
 
-    A name is `all`, a host's name or address, or whatever `--limit` accepts. Raises UsageError for any other, and
-    mentions the `source` of the specifications in it.
+    A name is `all`, a host's name or address, or anything that `--limit` accepts. Any other name raises a UsageError,
+    whose message says that it came from `source`.
     """
     names: set[str] = set()
     for spec in specs:

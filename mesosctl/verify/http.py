@@ -1,4 +1,8 @@
-"""HTTP requests from hosts of the cluster to its programs."""
+"""Sends HTTP requests from a host of the cluster to the cluster's services, for the checks of `mesosctl verify`.
+
+The requests are made by a small bash script on the host, so the checks see what the hosts see, and need no curl there.
+A `Node` is a host's entry in the inventory. A `Host` is the testinfra object that runs commands on a host.
+"""
 
 from __future__ import annotations
 
@@ -22,25 +26,33 @@ from mesosctl.transport import TransportError
 from mesosctl.transport.http import HttpAnswer, Login
 
 Ask = Callable[[Node, Role, str], HttpAnswer]
-"""Requests a path of a role's service on a host. Raises AssertionError if it does not respond."""
+"""The type of the fixture `ask`, which requests a path from the service that a node runs for a role.
+
+It raises AssertionError if the service does not respond.
+"""
 
 SECONDS = 20
+"""The timeout of one request."""
 MARK = "END-OF-SCRIPT"
+"""The delimiter of the here-document that contains the script."""
 
 
 def get(
     host: Host, cluster: Cluster, node: Node, role: Role, path: str, *, anonymous: bool = False, sender: str = ""
 ) -> HttpAnswer:
-    """The implementation of `Ask`; `host` is testinfra's for the one that asks, and `sender` its name.
+    """Request `path` from the service that `node` runs for `role`, and return the response. This implements `Ask`.
 
-    `anonymous`: without a password.
+    `host` sends the request, and `sender` is its name. With `anonymous`, no credentials are sent.
     """
     login = None if anonymous else _login(cluster, node, role, sender)
     return fetch(host, endpoints.url(cluster, node, role), path, login)
 
 
 def fetch(host: Host, url: str, path: str, login: Login | None, *, name: str = "") -> HttpAnswer:
-    """Request a path of the server at `url`, or of its virtual host `name`. Raises AssertionError if it is silent."""
+    """Send a GET for `path` from `host` to the server at `url`, and return the response.
+
+    `name` selects a virtual host of that server. Raises AssertionError if the server does not respond.
+    """
     server = urlsplit(url)
     lines = [f"GET {path} HTTP/1.0", f"Host: {name or server.netloc}"]
     lines += [f"Authorization: {login.header}"] if login else []
@@ -50,7 +62,11 @@ def fetch(host: Host, url: str, path: str, login: Login | None, *, name: str = "
 
 
 def _login(cluster: Cluster, node: Node, role: Role, sender: str) -> Login | None:
-    """A host that has never had the secrets of servers does not get them now: it asks those with Prometheus' login."""
+    """Return the credentials with which the host `sender` requests a service, or None if it needs none.
+
+    A host that has never had the servers' passwords must not be given them now. It asks masters and Marathon as the
+    user that Prometheus uses for metrics.
+    """
     if role is Role.AGENT:
         return endpoints.agent_login(cluster, endpoints.url(cluster, node, role))
     login, vault = endpoints.login(cluster, role), cluster.vault
@@ -60,7 +76,7 @@ def _login(cluster: Cluster, node: Node, role: Role, sender: str) -> Login | Non
 
 
 def anonymous_statuses(host: Host, url: str, requests: Sequence[str]) -> list[int]:
-    """The statuses of requests (`METHOD path`) without a login and without a body, all on one connection."""
+    """Send requests (`METHOD path`) without credentials or a body on one connection, and return their status codes."""
     server = urlsplit(url)
     lines = [line for request in requests for line in (f"{request} HTTP/1.1", f"Host: {server.netloc}", "")]
     answers = _exchange(host, server, [*lines[:-1], "Connection: close", ""])
@@ -68,31 +84,33 @@ def anonymous_statuses(host: Host, url: str, requests: Sequence[str]) -> list[in
 
 
 def _exchange(host: Host, server: SplitResult, lines: Sequence[str]) -> str:
+    """Send these lines from `host` to the server, and return its raw response. Raises AssertionError if none comes."""
     say = f"printf '%s\\r\\n' {' '.join(map(shlex.quote, lines))}"
     if server.scheme == "https":
         script = f"{say} | {TLS_CLIENT} {shlex.quote(server.netloc)} 2>/dev/null"
     else:
         script = f"exec 3<>/dev/tcp/{server.hostname}/{server.port} && {say} >&3 && cat <&3"
-    # The script is read, not given as an argument, so that no list of processes shows a login.
+
+    # Pass the script on standard input instead of as an argument, so that no process list shows the credentials.
     said = host.run(f"timeout {SECONDS} bash <<'{MARK}'\n{script}\n{MARK}\n")
     assert said.stdout.startswith("HTTP/"), f"nothing answers at {server.netloc}"
     return str(said.stdout)
 
 
 class _Said(io.BytesIO):
-    """An answer in the form of a socket that http.client can read."""
+    """Presents a recorded response as a socket, so that `http.client` can parse it."""
 
     def makefile(self, *_: object) -> io.BytesIO:
         return self
 
 
 def answering(ask: Ask, cluster: Cluster, role: Role, path: str) -> dict[str, HttpAnswer]:
-    """The answers of all responding hosts with a role, by host name."""
+    """Request `path` from every host with this role, and return the responses by host name, skipping silent hosts."""
     return dict(_answers(ask, cluster, role, path))
 
 
 def of_leading_master(ask: Ask, cluster: Cluster, path: str) -> HttpAnswer:
-    """The answer for a path that only the leading master serves. Raises AssertionError if none does."""
+    """Return the response for a path that only the leading master serves. Raises AssertionError if none does."""
     for _, answer in _answers(ask, cluster, Role.MASTER, path):
         if answer.status == 200:
             return answer

@@ -1,4 +1,4 @@
-"""The results of `verify` as JUnit XML, for CI servers."""
+"""Writes the results of `mesosctl verify`, the acceptance checks of a cluster, as JUnit XML for CI servers."""
 
 from __future__ import annotations
 
@@ -17,9 +17,10 @@ NOT_IN_XML = re.compile("[\ud800-\udfff\ufffe\uffff]")
 
 
 def write_junit(path: Path, cluster: str, results: Sequence[VerifyResult], omissions: Sequence[Omission]) -> None:
-    """Write a report with a suite for each host, and a case for each check. Raises MesosctlError.
+    """Write a report with a test suite for each host, and a test case for each check. Raises MesosctlError.
 
-    Whatever was not checked is a skipped case in the suite of the whole cluster.
+    `cluster` is the cluster's name. Each of the `omissions`, which say what was not checked, becomes a skipped case in
+    the suite of the whole cluster.
     """
     root = Xml.Element("testsuites", name=f"verify {cluster}")
     suites = {result.host: _add_suite(root, cluster, result) for result in results}
@@ -36,9 +37,10 @@ def write_junit(path: Path, cluster: str, results: Sequence[VerifyResult], omiss
 
 
 def write_unfinished_junit(path: Path, reason: str) -> None:
-    """Replace the report of an earlier run with one whose only case is an error. Raises MesosctlError.
+    """Write a report whose only case is an error, so that CI does not find the report of an earlier run instead.
 
-    A path that is evidently no report is left alone: `--junit inventory.yaml` may be a command that lacks a word.
+    A file that is evidently not a report is left alone. In `--junit inventory.yaml`, for example, the user has probably
+    forgotten the report's name. Raises MesosctlError.
     """
     if not _may_be_report(path):
         return
@@ -51,10 +53,12 @@ def write_unfinished_junit(path: Path, reason: str) -> None:
 
 
 def _may_be_report(path: Path) -> bool:
+    """Return whether it is safe to write a report here: the file is new, empty, or looks like XML."""
     try:
         if not path.exists():
             return path.absolute().parent.is_dir()
-        if not path.is_file():  # a pipe or a device would pass on two documents
+        # The reader of a pipe or a device would receive two documents, this one and the final report.
+        if not path.is_file():
             return False
         with path.open("rb") as file:
             return path.suffix == ".xml" or file.read(1) in (b"<", b"")
@@ -63,6 +67,7 @@ def _may_be_report(path: Path) -> bool:
 
 
 def _add_suite(root: Xml.Element, cluster: str, result: VerifyResult) -> Xml.Element:
+    """Add the test suite of one host, or of the whole cluster, to the report, and return it."""
     seconds = sum(outcome.seconds for outcome in result.outcomes)
     suite = Xml.SubElement(root, "testsuite", name=result.host, time=f"{seconds:.3f}")
 
@@ -88,6 +93,7 @@ def _add_suite(root: Xml.Element, cluster: str, result: VerifyResult) -> Xml.Ele
 
 
 def _write(path: Path, root: Xml.Element) -> None:
+    """Add the totals to each suite, escape all text, and write the document. Raises MesosctlError."""
     for suite in root:
         suite.set("tests", str(len(suite)))
         for attribute, tag in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):

@@ -1,7 +1,8 @@
-"""Compares the files that mesosctl manages with the inventory, by making `plan`'s dry run for those files alone.
+"""Finds the files on hosts that differ from what mesosctl would write, for `mesosctl verify`.
 
-The dry run takes no lock and writes nothing to a host. It asks for no diffs, so no file's content leaves a host. It
-also skips the safety checks: they protect changes, and a refusal would hide the very file that causes it.
+It makes the same dry run as `mesosctl plan`, but only for the resources that are files. The dry run takes no lock and
+writes nothing to a host. It asks for no diffs, so no file's content leaves a host. It also skips the safety checks that
+guard real changes, because their refusal would hide the very file that causes it.
 """
 
 from __future__ import annotations
@@ -34,7 +35,10 @@ from mesosctl.tasks.sections.monitoring import Monitoring
 
 FILE_RESOURCES = (File, FileReverted, Block, SettingLine, Link, Directory, FileCommand)
 COMPONENTS = frozenset(tasks.COMPONENT_NAMES) - {"mesos_package"}
-"""The components whose keys and secrets are needed. For `mesos_package`, the runtime would be packed or downloaded."""
+"""The components for which keys and secrets must be prepared.
+
+`mesos_package` is left out, because preparing it would pack or download the runtime.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -50,7 +54,10 @@ class FileComparison:
 
 
 def compare_managed_files(cluster: Cluster, hosts: Sequence[Host], *, parallel: int) -> dict[str, FileComparison]:
-    """Return the comparison of each of these hosts, by name. No thread or connection outlives the call."""
+    """Compare the managed files of these hosts with the inventory, and return the results by host name.
+
+    No thread or connection outlives the call.
+    """
     if missing := _find_missing_references(cluster):
         omission = f"the files cannot be rendered without {', '.join(missing)}"
         return {host.name: FileComparison(omission=omission) for host in hosts}
@@ -59,18 +66,22 @@ def compare_managed_files(cluster: Cluster, hosts: Sequence[Host], *, parallel: 
     context = ClusterReader(cluster=cluster, limit=limit, action="verify", options=Options(parallel=parallel))
 
     try:
-        # Like `plan`, this also asks the servers outside the limit: their record completes the inventory.
+        # Like `plan`, also ask the servers that were not selected. What they have recorded about the cluster completes
+        # the inventory.
         context.gather_facts(hosts, [host for host in cluster.hosts if host.is_server])
         return _compare_hosts(context.with_resolved_cluster())
     except MesosctlError as error:
-        # Further lines may quote files.
+        # Report only the first line, because further lines may quote files.
         return {host.name: FileComparison(error=error.what.partition("\n")[0]) for host in hosts}
     finally:
         context.survey.expire()
 
 
 def _find_missing_references(cluster: Cluster) -> list[str]:
-    """Return the `env:` and `file:` references without a value, among the secrets that are only copied to hosts."""
+    """Return the inventory's `env:` and `file:` references that have no value on this machine.
+
+    Only those secrets are considered that are merely copied to hosts, such as the passwords of Docker registries.
+    """
     copied_secrets = [
         *(login.password for login in cluster.docker.logins.values()),
         *cluster.settings(Monitoring).secrets,
@@ -80,6 +91,7 @@ def _find_missing_references(cluster: Cluster) -> list[str]:
 
 
 def _compare_hosts(context: ClusterReader) -> dict[str, FileComparison]:
+    """Compare the files of each selected host, or record why that host cannot be compared."""
     comparisons: dict[str, FileComparison] = {}
     missing_secrets = _explain_missing_secrets(context.cluster, context.facts)
     for host in context.limit.hosts:
@@ -98,12 +110,13 @@ def _explain_missing_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> st
     trusted = {name: host_facts.identity.authorities for name, host_facts in facts.items()}
     problem = authority.out_of_date(cluster, trusted)
 
-    # An inventory that is not secured although the hosts are lacks no secret. It differs from them.
+    # Other problems are no reason to skip the comparison. If the hosts are secured and the inventory is not, for
+    # example, that is a real difference.
     return f"{problem.text}; {problem.fix}" if problem and problem.id == authority.CLUSTER_SECRETS else ""
 
 
 def _explain_other_release(cluster: Cluster, host: Host, facts: Mapping[str, Facts]) -> str:
-    """Return why a host's files are those of another release of mesosctl, or "" if they are this release's."""
+    """Return a reason to skip a host whose files were written by another release of mesosctl, or else ""."""
     if facts[host.name].upgrading:
         return "an upgrade is unfinished; run `mesosctl upgrade` again, or `mesosctl rollback`"
 
@@ -130,6 +143,7 @@ def _find_runtime_version(cluster: Cluster, facts: Facts) -> str:
 
 
 def _compare_by_dry_run(context: ClusterReader) -> dict[str, FileComparison]:
+    """Make the dry run of `plan` for only the files of the selected hosts, and return the results by host name."""
     selected = {host.name: context.facts[host.name] for host in context.limit.hosts}
     servers = {name: facts for name, facts in context.facts.items() if name not in selected}
     survey = SurveyedRun(cluster=context.cluster, hosts=context.limit.hosts, facts=selected, servers=servers)
@@ -144,7 +158,7 @@ def _compare_by_dry_run(context: ClusterReader) -> dict[str, FileComparison]:
 
 
 class _FileSelector:
-    """Reduces the resources of `plan` to the files that can be compared, and reads their results."""
+    """Narrows the resources that `plan` would check to the files that can be compared, and reads their results."""
 
     def __init__(self, cluster: Cluster) -> None:
         password = cluster.proxy.password
@@ -154,7 +168,7 @@ class _FileSelector:
         self._hosts_with_omissions: set[str] = set()
 
     def select_files(self, step: Step, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        """Return those resources of a step that are files, except the ones that contain a missing password."""
+        """Return the files among a step's resources, except those that would contain an unavailable proxy password."""
         if self._missing_password:
             # A file that comes out the same with two made-up passwords does not contain the password.
             first, second = (_list_files(step, _with_made_up_password(cluster), host, facts) for _ in range(2))
@@ -168,7 +182,8 @@ class _FileSelector:
         return files
 
     def read_comparison(self, report: HostReport) -> FileComparison:
-        # The hooks of a dry run add results of their own, which are no files.
+        """Return the comparison of one host, from that host's report of the dry run."""
+        # A dry run also reports the results of its hooks, which are not files.
         results = (result for stage in report.stages for result in stage.results if result.resource in self._names)
         differences = (
             f"{self._names[result.resource]} ({_describe_difference(result)})"

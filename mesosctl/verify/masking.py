@@ -1,7 +1,8 @@
-"""Keeps the cluster's secrets out of what `verify` reports about a user's own tests.
+"""Keeps the cluster's secrets out of what `mesosctl verify` reports about a user's own tests.
 
-The mask of the other commands recognizes a whole secret. pytest shortens values, and cuts them apart in its diffs, so
-this module masks the operands of a comparison before pytest explains it, and also masks pieces of secrets.
+The mask that other commands apply to their output recognizes only a whole secret. But pytest shortens values, and cuts
+them apart in its diffs. So this module masks the operands of a failed comparison before pytest explains it, and also
+masks fragments of secrets.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from mesosctl.settings.mask import HIDDEN, Mask
 from mesosctl.settings.references import masks
 
 PIECE_LENGTH = 8
-"""So many consecutive characters of a secret are masked wherever they appear. Fewer would match ordinary words."""
+"""The shortest fragment of a secret that is masked wherever it appears. Shorter ones would match ordinary words."""
 
 
 class ReportMask:
@@ -28,9 +29,12 @@ class ReportMask:
         self._mask = Mask(cluster)
 
     def __call__(self, text: str) -> str:
-        # Without a line break, the mask would take the text for one line of a stream, and remember an unfinished key.
+        """Return the text with every secret, and every run of `PIECE_LENGTH` or more characters of one, hidden."""
+        # Without a final line break, the mask would treat the text as one line of a stream, and would carry an
+        # unfinished private key over to the next text.
         text = self._mask(f"{text}\n").removesuffix("\n")
 
+        # Find the stretches that consist of fragments of secrets, merging those that overlap.
         spans: list[list[int]] = []
         for start in range(len(text) - PIECE_LENGTH + 1):
             end = start + PIECE_LENGTH
@@ -47,12 +51,14 @@ class ReportMask:
 
     @cached_property
     def _spellings(self) -> set[str]:
-        """Each secret as it is, as a URL has it, and as Python and pytest escape it."""
+        """The ways in which each secret may be written: plain, URL-encoded, and escaped by Python or pytest."""
         spellings = set()
         for secret in masks(self._cluster):
-            if "\n" in secret.strip():  # a key, whose lines are listed as well
+            # Skip a whole key file. Each of its lines is also listed as a secret.
+            if "\n" in secret.strip():
                 continue
-            secret = re.sub(r"^https?://", "", secret.strip())  # the scheme of a webhook is that of any other URL
+            # The URL of a webhook is a secret, but masking its scheme would damage every other URL.
+            secret = re.sub(r"^https?://", "", secret.strip())
             escaped = (repr(secret)[1:-1], ascii(secret)[1:-1], repr(secret.encode(errors="replace"))[2:-1])
             spellings |= {secret, quote(secret, safe="", errors="replace"), *escaped}
         return spellings
@@ -70,6 +76,7 @@ class ReportMask:
         self, config: pytest.Config, op: str, left: object, right: object
     ) -> list[str] | None:
         """Explain a comparison of values that contain a secret. For any other, pytest's own explanation is used."""
+        # Returning None makes pytest use its own explanation.
         try:
             masked_left, masked_right = self._mask_value(left), self._mask_value(right)
             texts = repr(masked_left), repr(masked_right)
@@ -85,12 +92,13 @@ class ReportMask:
         if op != "==" or not (_is_plain_data(masked_left) and _is_plain_data(masked_right)):
             return [summary]
 
+        # Let pytest's other hooks make the detailed diff, from the masked values.
         explain = config.pluginmanager.subset_hook_caller("pytest_assertrepr_compare", [self])
         explanations = explain(config=config, op=op, left=masked_left, right=masked_right)
         return [summary, *next((list(lines)[1:] for lines in explanations), [])]
 
     def _mask_value(self, value: object) -> object:
-        """Return a copy of plain data with its texts masked. Any other object is returned as it is."""
+        """Return a copy of plain data with its strings masked. Any other object is returned as it is."""
         if isinstance(value, str):
             masked = self(value)
             return value if masked == value else masked  # a member of a StrEnum keeps its type
@@ -104,7 +112,7 @@ class ReportMask:
 
 
 def _is_plain_data(value: object) -> bool:
-    """Whether a value consists only of types whose texts `_mask_value` reaches."""
+    """Return whether a value consists only of built-in types in which `_mask_value` finds every string."""
     if type(value) is dict:
         return all(map(_is_plain_data, value.items()))
     if type(value) is list or type(value) is tuple or type(value) is set:

@@ -1,4 +1,7 @@
-"""Turns pytest's report of a test into the outcome that `verify` shows."""
+"""Turns pytest's reports about one test into the `CheckOutcome` that `mesosctl verify` shows.
+
+A test is either "shipped", which means that it is one of mesosctl's own acceptance checks, or written by the user.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +15,9 @@ from mesosctl.verify.fixtures import place_of
 from mesosctl.verify.results import FAILED, NOT_APPLICABLE, PASSED, WHOLE, CheckOutcome
 
 LINE_LENGTH = 400
-"""A longer line of an explanation loses its middle."""
+"""The longest line in the explanation of a failure. The middle of a longer one is cut out."""
 BARE_ASSERTION = re.compile(r"(assert (?:not )?(?:True|False|None))\n \+ +(where .*)")
-"""An explanation whose first line says nothing without the second."""
+"""Matches an explanation that begins with a line such as `assert False`, which means nothing without the next line."""
 
 
 def read_outcome(
@@ -22,8 +25,9 @@ def read_outcome(
 ) -> CheckOutcome:
     """Return the outcome of a test from the reports of its phases and subtests. It fails if any of them has failed.
 
-    The message of a shipped check says all that the operator needs, and pytest's explanation could quote a password.
-    A user's own test often has no message, so it gets that explanation, with the cluster's secrets masked.
+    For a shipped check, only the assertion's message is kept. It says all that the operator needs, and pytest's
+    explanation could quote a password. A user's own test often has no message, so its outcome includes that
+    explanation, after `mask` has hidden the cluster's secrets.
     """
     assert isinstance(item, pytest.Function)
 
@@ -74,7 +78,7 @@ def read_skip_reason(report: pytest.TestReport | pytest.CollectReport) -> str:
 
 
 def _read_failure(report: pytest.TestReport) -> str:
-    """Return the text of the assertion or error."""
+    """Return the message of the failed assertion or of the error, without the name of a common exception."""
     crash = getattr(report.longrepr, "reprcrash", None)
     text: str = crash.message if crash else report.longreprtext
     for prefix in ("AssertionError: ", "mesosctl.transport.TransportError: ", "Failed: "):

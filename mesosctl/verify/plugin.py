@@ -1,6 +1,8 @@
-"""A plugin of pytest that adds the fixtures and the shipped acceptance tests to a team's own test run.
+"""A pytest plugin that makes mesosctl's fixtures and acceptance tests available in a user's own pytest run.
 
-pytest -p mesosctl.verify.plugin --mesosctl-inventory inventory.yaml --pyargs mesosctl.verify.suite acceptance/
+It is an alternative to `mesosctl verify`. For example, this runs mesosctl's tests and those in `acceptance/`:
+
+    pytest -p mesosctl.verify.plugin --mesosctl-inventory inventory.yaml --pyargs mesosctl.verify.suite acceptance/
 """
 
 from __future__ import annotations
@@ -26,6 +28,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    """Load the inventory, select the hosts, and register the fixtures for them."""
     try:
         cluster = resolve_cluster(load_inventory(find_inventory(config.getoption("mesosctl_inventory"))))
         specs = config.getoption("hosts", None)  # testinfra's option, if its plugin is loaded
@@ -36,10 +39,10 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 class OwnRun(Fixtures):
-    """The fixtures for the hosts of a cluster, next to other tests."""
+    """Provides the fixtures within a user's own pytest run, which may also contain unrelated tests."""
 
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
-        """Leaves out the checks that do not apply to this cluster."""
+        """Deselect the tests marked with `@check` that do not apply to this cluster."""
         items[:] = [item for item in items if not item.get_closest_marker(MARK) or self.is_wanted(item)]
 
     def pytest_runtest_setup(self, item: pytest.Item) -> None:

@@ -1,6 +1,7 @@
-"""Processes each of many items in its own process, which starts as a copy of this one.
+"""Runs a function for each of many items in parallel, each in a forked process.
 
-So it has all data of this process, including secrets, without sending them through a pipe; only the result is sent.
+`mesosctl verify` uses this to check several hosts at once. A forked process inherits all data of this one, including
+secrets, so nothing has to be sent to it. Only its result comes back through a pipe.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ from mesosctl.support.polling import wait_until
 
 Item = TypeVar("Item")
 Found = TypeVar("Found")
+"""The type of the result for one item."""
 
 FORK = multiprocessing.get_context("fork")
 THREAD_EXIT_SECONDS = 10.0
@@ -48,10 +50,10 @@ def _list_threads() -> set[int]:
 
 
 def map_forked(items: Sequence[Item], work: Callable[[Item], Found], at_most: int) -> Iterator[Found]:
-    """Run `work` for each item in forked processes, some at a time, and yield results as they arrive.
+    """Run `work` for each item in a forked process, `at_most` at a time, and yield the results as they arrive.
 
-    No other thread may run when this is called. Raises MesosctlError if a process ends without a result. Closing the
-    iterator ends the remaining processes.
+    No other thread may be running when this is called. Raises MesosctlError if a process exits without a result.
+    Closing the iterator terminates the remaining processes.
     """
     waiting = list(reversed(items))
     running: dict[Connection, _Fork[Item, Found]] = {}
@@ -69,14 +71,18 @@ def map_forked(items: Sequence[Item], work: Callable[[Item], Found], at_most: in
 
 
 class _Fork(Generic[Item, Found]):
+    """A forked process that works on one item, and the pipe from which its result is read."""
+
     def __init__(self, item: Item, work: Callable[[Item], Found]) -> None:
         self.item = item
+        # `said` is the parent's end of the pipe, from which the result is read.
         self.said, own = FORK.Pipe(duplex=False)
         self._process: ForkProcess = FORK.Process(target=_do, args=(item, work, own), daemon=True)
         self._process.start()
         own.close()
 
     def found(self) -> Found:
+        """Return the process's result, and clean it up. Raises MesosctlError if it has exited without one."""
         try:
             result: Found = self.said.recv()
         except EOFError:
@@ -92,6 +98,8 @@ class _Fork(Generic[Item, Found]):
 
 
 def _do(item: Item, work: Callable[[Item], Found], own: Connection) -> None:
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C reaches it, too, but it is ended by who began it
-    gc.freeze()  # a collection would write to every inherited object, and so copy all memory
+    # Ctrl-C reaches the child too. Ignore it, because the parent terminates its children.
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    # A garbage collection would write to every inherited object, and so copy all of the parent's memory.
+    gc.freeze()
     own.send(work(item))

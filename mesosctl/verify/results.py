@@ -1,6 +1,7 @@
-"""Results of acceptance checks.
+"""The results of the acceptance checks of `mesosctl verify`, and functions that summarize them.
 
-Their JSON has the words of the first release: promise, held, broken.
+The JSON output keeps the words of the first release, and so do these fields and values: a check is a "promise", which
+is "held" if it passes and "broken" if it fails.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from mesosctl.model.report import HostFailure
 
 PASSED, FAILED, NOT_APPLICABLE = "held", "broken", "not-applicable"
 WHOLE = "cluster"
-"""Stands for a host in checks of the whole cluster."""
+"""Used in place of a host's name for a check of the whole cluster."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,7 +23,9 @@ class CheckOutcome:
     host: str
     """The host's name, or `cluster` for checks of the whole cluster."""
     chapter: str
+    """The title under which the check is reported, such as "ZooKeeper"."""
     test: str
+    """The name of the test function."""
     promise: str
     """The condition that is checked."""
     status: str
@@ -41,7 +44,7 @@ class Omission:
     chapter: str
     reason: str
     hosts: tuple[str, ...] = ()
-    """The hosts that it was not checked on; empty if it was checked on none."""
+    """The hosts on which it was not checked. Empty if it was not checked anywhere."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +67,10 @@ def count_by_status(results: Sequence[VerifyResult]) -> dict[str, int]:
 
 
 def has_shipped_check_failed(results: Sequence[VerifyResult]) -> bool:
-    """Whether a check of mesosctl has failed. The failure of a user's own test differs in that it has details."""
+    """Return whether one of mesosctl's own checks has failed, as opposed to a test that the user has written.
+
+    The two are told apart by `details`, which only the failures of a user's tests have.
+    """
     return any(outcome.status == FAILED and not outcome.details for outcome in outcomes_of(results))
 
 

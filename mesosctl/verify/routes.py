@@ -1,4 +1,8 @@
-"""Tries the routes of a master, an agent or Marathon without a login."""
+"""Checks that a master, an agent or Marathon rejects HTTP requests that have no credentials.
+
+`mesosctl verify` uses this on a secured cluster. It tries every route in the table that the server itself publishes,
+except the few that are meant to be public.
+"""
 
 from __future__ import annotations
 
@@ -9,12 +13,16 @@ from mesosctl.verify.http import anonymous_statuses
 
 _OF_MESOS = {"/", "/page/{name}", "/health", "/version"}
 PUBLIC = {Role.MASTER: _OF_MESOS | {"/redirect"}, Role.AGENT: _OF_MESOS, Role.MARATHON: set[str]()}
-"""The routes that need no login. A test keeps them equal to the runtime's."""
+"""The routes that need no credentials, by role. A test checks that they equal those in the runtime."""
 PREFIXES = {Role.MASTER: "/master", Role.AGENT: "/slave(1)", Role.MARATHON: ""}
+"""The prefix under which each server may also serve its routes."""
 
 
 def open_routes(host: Host, url: str, role: Role, table: list[dict[str, str]]) -> list[str]:
-    """The routes of a server's table that are not public, and that answer a stranger with anything but 401."""
+    """Request each non-public route without credentials, and return those that respond with anything but 401.
+
+    The requests are sent from `host` to the server at `url`, whose routes are listed in `table`.
+    """
     closed = [route for route in table if route["route"].removeprefix(PREFIXES[role]) not in PUBLIC[role]]
     requests = [f"{route['method'].replace('*', 'GET')} {route['example']}" for route in closed]
     statuses = anonymous_statuses(host, url, requests)

@@ -1,6 +1,8 @@
-"""The agents and tasks of a cluster, each with what is allocated and what is really used.
+"""Builds the rows of `mesosctl nodes` and `mesosctl tasks`: a cluster's agents and tasks, with their resources.
 
-CPU is counted in processors, memory and disk in MB. None stands for unknown.
+Each row has both what Mesos has allocated and what is measured to be in use. The data come from the Mesos master,
+completed by the inventory and by Marathon where those are available. CPU is counted in processors, and memory and disk
+in MB. None means that a value is unknown.
 """
 
 from __future__ import annotations
@@ -25,31 +27,40 @@ from mesosctl.support.text import host_list
 Row = TypeVar("Row", "AgentOverview", "TaskOverview")
 RESOURCES = ("cpus", "mem", "disk")
 _MEASURED = {"cpus": ("cpus", 1), "mem": ("mem_bytes", 2**20), "disk": ("disk_bytes", 2**20)}
-"""The field of an agent's `/monitor/usage` for each resource, and its unit."""
+"""For each resource, its field in an agent's `/monitor/usage`, and the divisor that converts it to our unit."""
 _MARATHON_TASK = re.compile(r"([a-z0-9_.-]+)\.(?:instance-)?([0-9a-f]{8})-[0-9a-f-]{27}(?:\.(?:_app|([^.]+))|$)")
-"""The app's id with underscores, the beginning of the instance's UUID, and the container of a pod."""
+"""Matches the id of a Marathon task.
+
+The groups are the app's id with underscores for slashes, the start of the instance's UUID, and a pod's container.
+"""
 _ENDED = {f"TASK_{name}" for name in ("FINISHED", "FAILED", "KILLED", "ERROR", "LOST", "DROPPED", "GONE")}
 
 
 @dataclass(frozen=True)
 class NodeResource:
+    """The amounts of one resource, such as memory, on one agent."""
+
     total: float | None = None
     """What the agent offers to tasks."""
     allocated: float | None = None
     allocated_percent: float | None = None
     host_total: float | None = None
+    """What the whole host has."""
     used: float | None = None
-    """By everything on the host; with Apache Mesos and Clusterd, by its tasks."""
+    """What everything on the host uses. With Apache Mesos and Clusterd, only the tasks are counted."""
     used_percent: float | None = None
 
 
 @dataclass(frozen=True)
 class AgentOverview:
+    """One agent, as a row of `mesosctl nodes`."""
+
     host: str
     id: str | None
+    """The agent's id, or None for a host of the inventory whose agent the master does not know."""
     state: str
     in_inventory: bool | None
-    """None without an inventory."""
+    """Whether the inventory lists this host as an agent, or None if there is no inventory."""
     tasks: int
     cpus: NodeResource = NodeResource()
     mem: NodeResource = NodeResource()
@@ -65,6 +76,8 @@ class TaskResource:
 
 @dataclass(frozen=True)
 class TaskOverview:
+    """One task, as a row of `mesosctl tasks`."""
+
     id: str
     name: str
     app: str | None
@@ -81,7 +94,10 @@ class TaskOverview:
 
     @property
     def short(self) -> str:
-        """For Marathon's tasks what `--instance` takes, and in a pod the container's name."""
+        """A short id for display.
+
+        For a Marathon task, it is what `--instance` accepts, followed in a pod by the container's name.
+        """
         match = _MARATHON_TASK.match(self.id) if self.app else None
         if not match:
             return self.id
@@ -89,22 +105,33 @@ class TaskOverview:
 
 
 class Overview:
-    """Asks the master when it is created. Raises MesosctlError."""
+    """The agents and the active tasks that a master knows. The constructor fetches them, and raises MesosctlError.
+
+    `cluster` is the inventory's, if there is one. `to_agent` connects directly to an agent. It is used to measure usage
+    if the master cannot collect that.
+    """
 
     def __init__(self, master: Master, cluster: DeclaredCluster | None, to_agent: Connect | None = None) -> None:
         self._to_agent = to_agent
         self._master = master
         self._hosts = cluster.with_role(Role.AGENT) if cluster else None
+
         roster = master.roster()
         self._agents = {
             **{agent.id: (agent, "unreachable") for agent in roster.unreachable},
             **{agent.id: (agent, "recovering") for agent in roster.recovering},
             **{agent.id: (agent, _state(agent)) for agent in roster.registered},
         }
+        """Each agent and its state, by agent id."""
+
         self._names = {id: self._name(agent) for id, (agent, _) in self._agents.items()}
+        """The name that each agent's host has in the inventory, or None, by agent id."""
         self._tasks = [task for task in master.tasks() if task.state not in _ENDED]
 
     def nodes(self) -> list[AgentOverview]:
+        """Return a row for each agent that the master knows, and for each agent host of the inventory that it does
+        not.
+        """
         usage = self._use(list(self._agents), containers=False)
         counts = Counter(task.agent_id for task in self._tasks)
         registered = {self._host(id) for id, (agent, _) in self._agents.items() if agent.endpoint}
@@ -131,20 +158,28 @@ class Overview:
         ]
 
     def hosts(self) -> set[str]:
+        """Return the names of all agent hosts that the master or the inventory knows."""
         return {*map(self._host, self._agents), *(host.name for host in self._hosts or ())}
 
     def tasks(self, instances: Mapping[str, tuple[str, Instance]] | None) -> list[TaskOverview]:
-        """All tasks that have not ended, without their use. `instances`: see `marathon_instances`, None if unknown."""
+        """Return a row for each active task, without its measured usage.
+
+        `instances` is the result of `fetch_marathon_instances`, or None if Marathon could not be asked.
+        """
         return [self._task(task, instances) for task in self._tasks]
 
     def measured(self, tasks: Sequence[TaskOverview]) -> list[TaskOverview]:
-        """These tasks with their use. Only their agents are asked."""
+        """Return these rows with the measured usage filled in. Only the agents of these tasks are asked.
+
+        If several tasks share one container, their usage cannot be told apart, and stays unknown.
+        """
         usage = self._use(list({task.agent_id for task in tasks}), containers=True)
         containers = {
             (agent_id, container.framework_id, container.executor_id, container.container_id): container
             for agent_id, use in usage.items()
             for container in use.containers
         }
+
         keys = {
             (task.agent_id, task.id): (task.agent_id, task.framework_id, task.executor_id, task.nested_container)
             for task in self._tasks
@@ -160,6 +195,7 @@ class Overview:
         return list(map(with_use, tasks))
 
     def _use(self, ids: Sequence[str], *, containers: bool) -> Mapping[str, AgentUse]:
+        """Return the measured usage of these agents by id. If the master cannot collect it, ask the agents directly."""
         usage = self._master.use(ids, containers=containers)
         if usage or not self._to_agent or self._master.forwards_to_agents():
             return usage
@@ -171,12 +207,20 @@ class Overview:
         return next((host.name for host in self._hosts or () if is_of(agent, host)), None)
 
     def _host(self, id: str) -> str:
+        """Return the name to show for an agent id: the inventory's, or else the agent's hostname, or else the id
+        itself.
+        """
         return self._names.get(id) or (self._agents[id][0].hostname if id in self._agents else id)
 
     def _task(self, task: MasterTask, instances: Mapping[str, tuple[str, Instance]] | None) -> TaskOverview:
+        """Return a task's row, without measured usage. Marathon's `instances` supply its app and may supply its
+        health.
+        """
         app, instance = (instances or {}).get(task.id, (None, None))
+        # If Marathon has not listed the task, derive the app from the task's id.
         if not app and "marathon" in task.framework and (match := _MARATHON_TASK.match(task.id)):
             app = "/" + match[1].replace("_", "/")
+
         return TaskOverview(
             id=task.id,
             name=task.name,
@@ -185,7 +229,7 @@ class Overview:
             host=self._host(task.agent_id),
             agent_id=task.agent_id,
             state=task.state.removeprefix("TASK_").lower(),
-            # Marathon runs some checks itself.
+            # The master does not know the results of the health checks that Marathon runs itself.
             healthy=instance.healthy if instance and task.healthy is None else task.healthy,
             started=task.started,
             cpus=TaskResource(task.resources["cpus"]),
@@ -196,10 +240,12 @@ class Overview:
 
 @dataclass(frozen=True)
 class TaskListing:
+    """The result of `mesosctl tasks`."""
+
     tasks: Sequence[TaskOverview]
     is_filtered: bool
     marathon_error: MesosctlError | None
-    """Why the results of Marathon's own health checks are missing."""
+    """Why Marathon could not be asked, if so. The results of the health checks that it runs itself are then missing."""
 
 
 def list_nodes(connection: ClusterConnection, sort: str) -> list[AgentOverview]:
@@ -209,22 +255,27 @@ def list_nodes(connection: ClusterConnection, sort: str) -> list[AgentOverview]:
 def list_tasks(
     connection: ClusterConnection, *, apps: Sequence[str], hosts: Sequence[str], framework: str | None, sort: str
 ) -> TaskListing:
-    """Raises UsageError for a host that has no agent."""
+    """Return the active tasks with their usage, sorted by the column `sort`.
+
+    `apps`, `hosts` and `framework` restrict the list if they are given. Raises UsageError for a host without an agent.
+    """
     overview = Overview(connection.mesos, connection.cluster, connection.agent_connector())
     if unknown := [name for name in hosts if name not in overview.hosts()]:
         choices = host_list(sorted(overview.hosts()), 200)
         raise UsageError(f"there is no agent on {unknown[0]}", fix=f"choose one of: {choices}" if choices else None)
+
     instances, marathon_error = None, None
     try:
         instances = marathon_instances(connection.marathon) if connection.has_marathon else None
     except MesosctlError as error:
         marathon_error = error
+
     chosen = list(selected(overview.tasks(instances), list(map(absolute, apps)), hosts, framework))
     return TaskListing(ordered(overview.measured(chosen), sort), bool(apps or hosts or framework), marathon_error)
 
 
 def marathon_instances(marathon: MarathonClient) -> dict[str, tuple[str, Instance]]:
-    """The app or pod, and the instance, of each of Marathon's tasks. Raises MesosctlError."""
+    """Return the app or pod id and the instance of each of Marathon's tasks, by task id. Raises MesosctlError."""
     apps = states((*marathon.apps(embed=("tasks",)), *marathon.pods())).values()
     return {task: (app.id, instance) for app in apps for instance in app.instances for task in instance.tasks}
 
@@ -232,7 +283,7 @@ def marathon_instances(marathon: MarathonClient) -> dict[str, tuple[str, Instanc
 def selected(
     tasks: Iterable[TaskOverview], apps: Sequence[str], hosts: Sequence[str], framework: str | None
 ) -> Iterator[TaskOverview]:
-    """`apps`: absolute ids of apps, pods or groups."""
+    """Yield the tasks that match all the filters that are given. `apps` has absolute ids of apps, pods or groups."""
     below = tuple(f"{id.rstrip('/')}/" for id in apps)
     for task in tasks:
         is_of_app = not apps or (task.app and f"{task.app}/".startswith(below))
@@ -241,7 +292,11 @@ def selected(
 
 
 def ordered(rows: Iterable[Row], key: str) -> list[Row]:
-    """By a field. Amounts come largest first, by real use and then by allocation; `age` puts the youngest first."""
+    """Return the rows sorted by the column `key`, and then by host.
+
+    For a resource, the largest usage comes first, and then the largest allocation. `tasks` puts the agent with the most
+    first, and `age` the youngest task. Text is sorted naturally, so that `h2` comes before `h10`.
+    """
 
     def natural(text: str | None) -> list[str]:
         return [part.zfill(20) if part.isdecimal() else part for part in re.split(r"(\d+)", text or "~")]
@@ -262,14 +317,17 @@ def ordered(rows: Iterable[Row], key: str) -> list[Row]:
 
 
 def _state(agent: Agent) -> str:
-    if agent.deactivated or agent.state:  # then the master does not tell whether it is connected
+    # For a deactivated or draining agent, the master does not report whether it is connected.
+    if agent.deactivated or agent.state:
         return agent.state.lower() or "deactivated"
     return "ready" if agent.connected else "disconnected"
 
 
 def _node_resource(agent: Agent, name: str, usage: AgentUse | None) -> NodeResource:
+    """Return the offered, allocated and used amounts of the resource `name`. They are unknown for an absent agent."""
     if not agent.endpoint:
         return NodeResource()
+
     total, allocated = agent.total[name], round(agent.total[name] - agent.free[name], 3)
     field, unit = _MEASURED[name]
     amount: HostAmount = getattr(usage or AgentUse(), field)

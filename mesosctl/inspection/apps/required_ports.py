@@ -1,9 +1,11 @@
-"""The ports that must accept connections after a release.
+"""Decides which ports of an app must accept connections before its release counts as successful.
 
-They are those that did before it, those with a VIP, and the one that `app run --port` names.
+These are the ports that were open before the release, those that have a VIP, and the one given to `app run --port`. A
+command that deploys an app keeps waiting while one of them is closed.
 
-Marathon tries them, so a CI job needs no connection to the agents. The earlier state is kept here, where a change of
-Marathon's leader cannot lose it. Apache's Marathon and our releases before 0.5 report no ports, and require none.
+Marathon probes the ports, so a CI job needs no connection to the agents. Their state from before the release is kept
+here, in the client, where a change of Marathon's leader cannot lose it. Apache's Marathon and ours before 0.5 do not
+report ports, so no port is required there.
 """
 
 from __future__ import annotations
@@ -18,23 +20,28 @@ from mesosctl.support.polling import wait_until
 from mesosctl.transport import TransportError
 
 _PROBE_SECONDS = 3.0
-"""Longer than Marathon waits for a connection."""
+"""How long to wait for Marathon's first probes. It is longer than Marathon waits for a connection."""
 _UNHEARD = AppPort(index=0, state=PortState.PENDING)
+"""A placeholder for ports whose state Marathon has not reported yet."""
 
 
 class RequiredPorts:
+    """Remembers the ports of some apps before a release, and reports which required ones are not open after it."""
+
     def __init__(self, marathon: MarathonClient) -> None:
         self._marathon = marathon
         self._before: dict[str, Sequence[AppPort]] = {}
+        """The ports of each app before the release, by app id."""
         self._latest: dict[str, tuple[AppState, Sequence[AppPort]]] = {}
+        """The ports that Marathon reported last, with the app's state at that time, by app id."""
         self._demanded: set[tuple[str, int]] = set()
 
     def demand(self, id: str, container_port: int) -> None:
-        """Require a port at which the user says that an app's container listens."""
+        """Require a port on which, according to the user, the app's container listens."""
         self._demanded.add((id, container_port))
 
     def note_open(self, ids: Collection[str]) -> None:
-        """Remember which ports of these apps and pods are open. Call it before the release is sent."""
+        """Record which ports of these apps and pods are open. Call this before the release is sent."""
 
         def are_known() -> bool:
             for id in ids:
@@ -45,13 +52,18 @@ class RequiredPorts:
         wait_until(are_known, timeout=_PROBE_SECONDS, interval=0.05)
 
     def awaited(self, app: AppState) -> list[AppPort]:
-        """The required ports that are closed, or not yet tried. Until an app is ready, its health checks judge it."""
+        """Return the app's required ports that are closed, or that have not been probed yet.
+
+        The list is empty until the app is ready, because until then its health checks decide whether it works.
+        """
         if not (app.ready and app.addresses):
             return []
+
         try:
             ports = self._ports(app)
         except (TransportError, Unavailable):
             return [_UNHEARD]
+
         before = self._before.get(app.id, ())
         kept = [_successor(port, before, ports) for port in before if port.state == PortState.OPEN]
         demanded = [port for port in ports if (app.id, port.container_port) in self._demanded]
@@ -59,12 +71,12 @@ class RequiredPorts:
         return [port for port in required if port.state in (PortState.CLOSED, PortState.PENDING)]
 
     def has_only_unused(self, id: str) -> bool:
-        """Whether an app has just the port that Marathon gives to every app, and does not listen there."""
+        """Return whether an app has only the port that Marathon assigns by default, and does not listen on it."""
         _, ports = self._latest.get(id, (None, ()))
         return [(port.name, port.state) for port in ports] == [("default", PortState.CLOSED)]
 
     def _ports(self, app: AppState) -> Sequence[AppPort]:
-        """Marathon is asked once for each snapshot."""
+        """Return the app's ports. Marathon is asked only once for each `AppState`, that is, once for each poll."""
         if app.id not in self._latest or self._latest[app.id][0] is not app:
             self._latest[app.id] = app, self._marathon.ports(app.id)
         return self._latest[app.id][1]
@@ -75,9 +87,12 @@ def _is_pending(ports: Sequence[AppPort]) -> bool:
 
 
 def _successor(old: AppPort, before: Sequence[AppPort], after: Sequence[AppPort]) -> AppPort | None:
-    """The port that takes the place of an old one, or None if the release has removed it."""
+    """Return the port in `after` that corresponds to the port `old`, or None if the release has removed it.
+
+    Ports are matched by name, then by container port, and then by position.
+    """
     same_name = [port for port in after if old.name and port.name == old.name]
     same_number = [port for port in after if old.container_port and port.container_port == old.container_port]
-    # Once a port is gone, the indexes of the others may have shifted.
+    # If a port has been removed, the positions of the others may have shifted.
     same_place = [after[old.index]] if len(after) >= len(before) else []
     return next(iter(same_name or same_number or same_place), None)

@@ -1,4 +1,8 @@
-"""The secrets that a login may use, and which apps still run with an old value of a secret."""
+"""Reads from Marathon which secrets the current user may use, and which apps still run with an old value of one.
+
+A secret is a value that Marathon stores, and passes to the apps that refer to it by name. Only the status of secrets is
+read here, never their values. Not every Marathon has this feature.
+"""
 
 from __future__ import annotations
 
@@ -13,27 +17,37 @@ from mesosctl.shared.marathon_model.answers.secrets import SecretStatus
 
 
 def list_secrets(connection: ClusterConnection) -> list[SecretStatus]:
-    """Raises MarathonError if this Marathon has no secrets, or the login may not list them."""
+    """Return the secrets for `secret list`.
+
+    Raises MarathonError if this Marathon does not support secrets, or if the user may not list them.
+    """
     return list(SecretClient(connection.marathon).secrets().values())
 
 
 def visible_secrets(marathon: MarathonClient) -> tuple[SecretStatus, ...]:
-    """Empty if this Marathon has no secrets, or the login may not list them. Raises TransportError and Unavailable."""
+    """Return the secrets that the user may see, or none if Marathon does not support them or refuses to list them.
+
+    Raises TransportError or Unavailable if Marathon cannot be asked.
+    """
     return tuple((_listed(marathon) or {}).values())
 
 
 def old_values(marathon: MarathonClient, ids: Collection[str]) -> dict[str, tuple[str, ...]]:
-    """Those of these apps and pods that run with an old value, each with the names of the secrets."""
+    """Return the names of the secrets with whose old value an app or pod still runs, for each of `ids` that has any."""
     secrets = visible_secrets(marathon)
     names = {id: tuple(secret.name for secret in secrets if id in secret.outdated) for id in ids}
     return {id: outdated for id, outdated in names.items() if outdated}
 
 
 def unavailable(marathon: MarathonClient, spec: RunSpec) -> list[Violation]:
-    """The secrets of a definition that Marathon would refuse. Empty if the login may not list secrets."""
+    """Return a violation for each secret in a definition that Marathon would refuse, such as one that is missing.
+
+    The list is empty if the user may not list secrets.
+    """
     secrets = _listed(marathon)
     if secrets is None:
         return []
+
     missing = "the secret {0} does not exist, or is not in this login's groups; run: mesosctl secret set {0}"
     problems = {name: secret.problem for name, secret in secrets.items()}
     checked = ((path, problems.get(name, missing.format(name))) for path, name in secret_sources(spec))
@@ -41,6 +55,7 @@ def unavailable(marathon: MarathonClient, spec: RunSpec) -> list[Violation]:
 
 
 def _listed(marathon: MarathonClient) -> dict[str, SecretStatus] | None:
+    """Return the secrets by name, or None if Marathon refuses the request. A temporary outage is raised."""
     try:
         return SecretClient(marathon).secrets()
     except Unavailable:

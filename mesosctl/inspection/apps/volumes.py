@@ -1,4 +1,8 @@
-"""The live and trashed volumes of apps and pods, for `volume list`."""
+"""Fetches the persistent volumes of apps and pods from the agents, for `mesosctl volume list`.
+
+An agent's "holdings" are its live volumes, and the destroyed ones that are still in its trash. While a volume is being
+moved to another agent it exists on both, and the one that its instance does not use is a "spare".
+"""
 
 from __future__ import annotations
 
@@ -15,25 +19,29 @@ from mesosctl.shared.marathon_model.answers.residents import MoveStage
 
 
 class Spare(StrEnum):
-    """The end of a move that its instance does not use."""
+    """What a spare volume is: a copy that its instance has not switched to yet, or the original after that switch."""
 
     INCOMPLETE = "incomplete copy"
     OUTDATED = "outdated original"
 
 
 def volumes_of(connection: ClusterConnection, hosts: Sequence[Host], app: str | None) -> list[Holdings]:
-    """What the agents among `hosts` hold, measured. With `app`, only what belongs to that app or pod."""
+    """Return the volumes on the agents among `hosts`, with their used space. With `app`, return only that app's."""
     holdings = connection.trash().holdings(hosts, measure=True)
     return [agent.of(absolute(app).__eq__) for agent in holdings] if app else holdings
 
 
 def spares_among(connection: ClusterConnection, holdings: Sequence[Holdings]) -> dict[str, Spare]:
-    """The volumes that unfinished moves have left, by their ids. Only Marathon knows; if it cannot say, none."""
+    """Return the spare volumes that unfinished moves have left in `holdings`, by volume id.
+
+    Only Marathon knows about moves, so the result is empty if it cannot be asked.
+    """
     idle = {volume.id for agent in holdings for volume in agent.volumes if volume.app and not volume.used_by}
     try:
         residents = Residents(connection.marathon).list() if idle else ()
     except MesosctlError:
         return {}
+
     spares: dict[str, Spare] = {}
     for resident in residents:
         kind = Spare.OUTDATED if resident.move is MoveStage.SWITCHED else Spare.INCOMPLETE

@@ -1,4 +1,8 @@
-"""Waits for deployments, and reports their progress until they succeed or fail."""
+"""Polls Marathon until some deployments have finished and their apps have reached the desired state.
+
+`watch_deployments` is the main function. It yields a `Snapshot` for each poll, so that the caller can show the
+progress, and raises `DeploymentError` if the `WaitGoal` is not reached. The `app` commands use it whenever they wait.
+"""
 
 from __future__ import annotations
 
@@ -20,37 +24,45 @@ from mesosctl.transport import TransportError
 EVERY = 0.5
 """Seconds between two requests for the state."""
 GRACE = 10.0
-"""Seconds that instances must keep running after their deployment is done: one that has just failed is restarted."""
+"""For how many seconds apps may be unready after their deployment has finished, before that is an error.
+
+This gives Marathon time to restart an instance that has just failed.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """The state of a deployment at one moment."""
+    """The state of the awaited apps and deployments at one poll."""
 
     apps: Mapping[str, AppState]
     """The apps and pods that exist."""
     step: int = 0
+    """The deployment's current step, or 0 if it is complete or no deployment is followed."""
     steps: int = 0
-    """The deployment's current step, or 0 if it is complete or none is followed."""
+    """The deployment's total number of steps."""
     actions: tuple[str, ...] = ()
     """The current actions, such as `ScaleApplication /web`."""
     begun: str = ""
-    """The deployment's version, which is its time: earlier failures do not count."""
+    """The deployment's version, which is the time when it began. Failures from before then are ignored."""
     outage: str = ""
-    """Why Marathon does not answer; the rest is the last known state then."""
+    """Why Marathon did not respond, if so. The other fields then have the last known state."""
 
     @property
     def tasks(self) -> set[str]:
         return {task for app in self.apps.values() for instance in app.instances for task in instance.tasks}
 
     def failure(self, app: AppState) -> TaskFailure | None:
-        """The last failure of an app since the deployment began; without a deployment, one that it still has."""
+        """Return the app's last task failure if it happened since the deployment began, or else None.
+
+        If no deployment is followed, a failure counts only while the app keeps crashing, provided that Marathon reports
+        that.
+        """
         if not self.begun and app.diagnosis and not app.crash_loop:
             return None
         return app.failure if app.failure and app.failure.at >= self.begun else None
 
     def crashes(self, app: AppState) -> str:
-        """How the app has been failing since the deployment began, "" if it has not."""
+        """Return how the app has been failing since the deployment began, or "" if it has not."""
         if not (failure := self.failure(app)):
             return ""
         if app.diagnosis and app.diagnosis.status == "failing":
@@ -58,7 +70,7 @@ class Snapshot:
         return f"failed: {failure}"
 
     def obstacle(self, app: AppState) -> str:
-        """Why an instance cannot be placed, or is unhealthy; "" if there is no such instance."""
+        """Return why an instance of the app cannot be placed or is unhealthy, or "" if there is no such instance."""
         if app.diagnosis:
             return app.cause if app.status in ("waiting", "unhealthy") else ""
         return str(app.waiting) if app.waiting and not app.waiting.delay else ""
@@ -75,35 +87,42 @@ class DeploymentReplaced(DeploymentError):
 def look(
     marathon: MarathonClient, ids: Collection[str], deployments: Sequence[DeploymentAnswer] | None = None
 ) -> dict[str, AppState]:
-    """The state of the apps and pods with these ids, without those that do not exist."""
+    """Return the state of each of these apps and pods, by id. Those that do not exist are left out.
+
+    `deployments` are Marathon's current ones, if the caller has already fetched them.
+    """
     if not ids:
         return {}
+
     shown = marathon.apps(id=posixpath.commonpath(list(ids)), embed=(*STATE, "readiness"))
     for id in set(ids) - {app.id for app in shown}:
         with suppress(NotFound):
             shown.append(marathon.pod(id))
             deployments = marathon.deployments() if deployments is None else deployments
+
     by_id = states(shown, marathon.queue(), deployments or ())
     return {id: by_id[id] for id in ids if id in by_id}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WaitGoal:
-    """What to wait for, once the deployments have ended. By default: all instances run, and are healthy."""
+    """What to wait for after the deployments have finished. By default, all instances must be running and healthy."""
 
     gone: bool = False
-    """The apps no longer exist."""
+    """Wait until the apps no longer exist."""
     steady: float = 0.0
-    """The same tasks have stayed ready for so many seconds, without a crash."""
+    """Wait until the same tasks have stayed ready for this many seconds, without a crash."""
     without: Collection[str] = ()
-    """These tasks have been replaced."""
+    """Wait until the tasks with these ids have been replaced."""
     unserved: Callable[[AppState], Sequence[AppUrl]] = field(default=lambda app: ())
-    """It returns no URL for any app."""
+    """Wait until this function, which lists an app's unserved URLs, returns nothing for every app."""
     awaited_ports: Callable[[AppState], Sequence[AppPort]] = field(default=lambda app: ())
-    """Likewise."""
+    """Wait until this function, which lists an app's closed ports, returns nothing for every app."""
 
     def awaited_urls(self, app: AppState) -> list[AppUrl]:
-        """An ingress that has yet to catch up is always waited for."""
+        """Return the app's URLs to wait for: the unserved ones, and always those that the ingress has yet to pick
+        up.
+        """
         return [*self.unserved(app), *app.required_urls(UrlState.PENDING)]
 
 
@@ -117,24 +136,33 @@ def snapshots(
     clock: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
 ) -> Iterator[Snapshot]:
-    """Yield the state of apps and pods until their deployments have ended, and they have reached the goal.
+    """Yield a snapshot of these apps and pods at each poll, until their deployments finish and `goal` is reached.
 
-    Without `deployments`, any that concern them are awaited. If Marathon does not answer, it is asked again. Raises
-    MarathonError, DeploymentError after `timeout` seconds, and DeploymentReplaced.
+    If `deployments` is empty, any deployment that affects them is awaited. If Marathon does not respond, the polling
+    continues.
+
+    Raises DeploymentError after `timeout` seconds, or if the apps stay unready after the deployments have finished.
+    Raises DeploymentReplaced if another change has taken their place, and MarathonError if a request is refused.
     """
     watch = _Watch(marathon, ids, deployments, goal.gone)
     end = clock() + timeout
     ready, unready = _Stopwatch(clock), _Stopwatch(clock)
+
     while True:
         snapshot = watch.look()
         yield snapshot
+
         has_ended = not snapshot.outage and not watch.going_on
         if has_ended:
             watch.check(snapshot)
         is_ready = has_ended and watch.reached(snapshot) and snapshot.tasks.isdisjoint(goal.without)
+
+        # The time for which the apps have been ready starts over whenever a task is replaced.
         ready_seconds = ready.seconds(snapshot.tasks if is_ready else None)
         unready_seconds = unready.seconds(True if has_ended and not is_ready else None)
         is_late = clock() >= end
+
+        # At the deadline, apps that are ready count as steady, even if they have not been ready for long enough.
         if is_ready and _has_settled(snapshot, goal, is_steady=is_late or ready_seconds >= goal.steady):
             return
         if deployments and unready_seconds > GRACE:
@@ -145,6 +173,7 @@ def snapshots(
 
 
 def _has_settled(snapshot: Snapshot, goal: WaitGoal, *, is_steady: bool) -> bool:
+    """Return whether ready apps also meet the rest of the goal: URLs served, ports open, and steady if required."""
     apps = snapshot.apps.values()
     if any(goal.awaited_urls(app) or goal.awaited_ports(app) for app in apps):
         return False
@@ -152,7 +181,7 @@ def _has_settled(snapshot: Snapshot, goal: WaitGoal, *, is_steady: bool) -> bool
 
 
 class _Stopwatch:
-    """How long something has stayed the same. None stops it."""
+    """Measures how long a value has stayed the same."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -160,12 +189,15 @@ class _Stopwatch:
         self._since = 0.0
 
     def seconds(self, value: object) -> float:
+        """Return the seconds since `value` was first passed in a row. None resets the stopwatch."""
         if value is None or value != self._value:
             self._value, self._since = value, self._clock()
         return self._clock() - self._since
 
 
 class _Watch:
+    """Takes the snapshots of one wait, and notices if another change has replaced the awaited deployments."""
+
     def __init__(
         self, marathon: MarathonClient, ids: Collection[str], deployments: Sequence[Deployment], gone: bool
     ) -> None:
@@ -174,23 +206,28 @@ class _Watch:
         self._deployments = deployments
         self._gone = gone
         self._versions: dict[str, str] | None = None
+        """The version of each app at the first successful poll."""
         self._last = Snapshot({}, begun=min((deployment.version for deployment in deployments), default=""))
         self.going_on = True
-        """Whether a relevant deployment was still in progress."""
+        """Whether an awaited deployment was still in progress at the last poll."""
 
     def look(self) -> Snapshot:
+        """Poll Marathon once. If it does not respond, return the previous snapshot, marked with the outage."""
         try:
-            # Deployments first: the apps are then at least as far as these have brought them.
+            # Read the deployments first, so that the apps' state is never older than the deployments' progress.
             current = self._marathon.deployments()
             apps = look(self._marathon, self._ids, current)
         except (TransportError, Unavailable) as error:
             return replace(self._last, actions=(), outage=error.what)
+
         if self._versions is None:
             self._versions = {id: app.version for id, app in apps.items()}
+
         if not self._deployments:
             self.going_on = any(app.deployments for app in apps.values())
             self._last = Snapshot(apps)
             return self._last
+
         own_ids = {deployment.id for deployment in self._deployments}
         own = [deployment for deployment in current if deployment.id in own_ids]
         self.going_on = bool(own)
@@ -201,7 +238,7 @@ class _Watch:
         return self._last
 
     def check(self, snapshot: Snapshot) -> None:
-        """Raises DeploymentReplaced."""
+        """Raise DeploymentReplaced if an app has been destroyed, or has a new version, since the first poll."""
         if not self._deployments or self._gone:
             return
         for id, version in (self._versions or {}).items():
@@ -211,6 +248,7 @@ class _Watch:
                 raise DeploymentReplaced(f"another change of {id} replaced {_named(self._deployments)}")
 
     def reached(self, snapshot: Snapshot) -> bool:
+        """Return whether all the apps are ready, or, when waiting for their destruction, whether none is left."""
         if self._gone:
             return not snapshot.apps
         return all(id in snapshot.apps and snapshot.apps[id].ready for id in self._ids)
@@ -221,9 +259,10 @@ def _named(deployments: Sequence[Deployment]) -> str:
 
 
 def _shortfall(snapshot: Snapshot, ids: Collection[str], goal: WaitGoal) -> str:
-    """The apps that are not in the expected state, with reasons."""
+    """Return the text for an error message that says which apps have not reached the goal, and why."""
     if goal.gone:
         return ", ".join(f"{id} still exists: {app.summary}" for id, app in snapshot.apps.items())
+
     lines = []
     for id in ids:
         app = snapshot.apps.get(id)
@@ -244,6 +283,7 @@ def _shortfall(snapshot: Snapshot, ids: Collection[str], goal: WaitGoal) -> str:
 def _late(
     snapshot: Snapshot, ids: Collection[str], deployments: Sequence[Deployment], timeout: float, goal: WaitGoal
 ) -> DeploymentError:
+    """Return the error for a wait that has timed out. `deployments` are those that are still in progress."""
     what = f"timed out after {timeout:g} s: {_shortfall(snapshot, ids, goal)}"
     if snapshot.outage:
         what = f"timed out after {timeout:g} s: Marathon is not responding ({snapshot.outage})"
