@@ -32,11 +32,13 @@ class SuiteHost(Host):  # type: ignore[misc]
 
     def check_output(self, command: str, *args: str, **_: Any) -> str:
         """Return a command's output without trailing line breaks. Raises AssertionError if the command fails."""
-        out = self.run(command, *args)
-        if out.rc != 0:
-            said = out.stderr.strip().splitlines()
-            raise AssertionError(said[-1] if said else f"`{self.backend.quote(command, *args)}` ended with {out.rc}")
-        return str(out.stdout.rstrip("\r\n"))
+        result = self.run(command, *args)
+        if result.rc != 0:
+            error_lines = result.stderr.strip().splitlines()
+            raise AssertionError(
+                error_lines[-1] if error_lines else f"`{self.backend.quote(command, *args)}` ended with {result.rc}"
+            )
+        return str(result.stdout.rstrip("\r\n"))
 
 
 class Backend(BaseBackend):  # type: ignore[misc]
@@ -56,7 +58,7 @@ class Backend(BaseBackend):  # type: ignore[misc]
         """
         text = self.get_command(command, *args)  # `host.sudo` replaces this method
         lines: list[str] = []
-        ended = run_command(
+        result = run_command(
             self._connection,
             self.hostname,
             _with_encoded_outputs(f"{ENGLISH_MESSAGES}; {text}"),
@@ -65,7 +67,7 @@ class Backend(BaseBackend):  # type: ignore[misc]
             timeout=COMMAND_SECONDS,
         )
         return self.result(
-            ended.status, text.encode(), base64.b64decode("".join(lines)), base64.b64decode(ended.errors)
+            result.status, text.encode(), base64.b64decode("".join(lines)), base64.b64decode(result.errors)
         )
 
     def get_sudo_command(self, command: str, sudo_user: str | None) -> str:

@@ -76,11 +76,11 @@ class Fixtures:
             return self._nodes
 
         try:
-            named = find_module_hosts(self._cluster, metafunc.definition)
+            module_hosts = find_module_hosts(self._cluster, metafunc.definition)
         except UsageError as error:
             raise pytest.Collector.CollectError(str(error)) from None
 
-        names = {node.name for node in named}
+        names = {node.name for node in module_hosts}
         return [node for node in self._nodes if node.name in names]
 
     @pytest.fixture
@@ -115,7 +115,9 @@ class Fixtures:
         """
         if self._place != WHOLE:
             return self._on(self._cluster.host(self._place))
-        for candidate in (node, *(host for host in self._cluster.hosts if host.is_server or not self._cluster.vault)):
+
+        fallbacks = (host for host in self._cluster.hosts if host.is_server or not self._cluster.vault)
+        for candidate in (node, *fallbacks):
             with suppress(TransportError):
                 return self._on(candidate)
         return self._on(node)

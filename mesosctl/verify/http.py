@@ -69,10 +69,11 @@ def _login(cluster: Cluster, node: Node, role: Role, sender: str) -> Login | Non
     """
     if role is Role.AGENT:
         return endpoints.agent_login(cluster, endpoints.url(cluster, node, role))
+
     login, vault = endpoints.login(cluster, role), cluster.vault
-    return (
-        Login(METRICS, vault.derived_passwords(METRICS)[0]) if login and vault and vault.is_confined(sender) else login
-    )
+    if login and vault and vault.is_confined(sender):
+        return Login(METRICS, vault.derived_passwords(METRICS)[0])
+    return login
 
 
 def anonymous_statuses(host: Host, url: str, requests: Sequence[str]) -> list[int]:
@@ -85,16 +86,16 @@ def anonymous_statuses(host: Host, url: str, requests: Sequence[str]) -> list[in
 
 def _exchange(host: Host, server: SplitResult, lines: Sequence[str]) -> str:
     """Send these lines from `host` to the server, and return its raw response. Raises AssertionError if none comes."""
-    say = f"printf '%s\\r\\n' {' '.join(map(shlex.quote, lines))}"
+    print_request = f"printf '%s\\r\\n' {' '.join(map(shlex.quote, lines))}"
     if server.scheme == "https":
-        script = f"{say} | {TLS_CLIENT} {shlex.quote(server.netloc)} 2>/dev/null"
+        script = f"{print_request} | {TLS_CLIENT} {shlex.quote(server.netloc)} 2>/dev/null"
     else:
-        script = f"exec 3<>/dev/tcp/{server.hostname}/{server.port} && {say} >&3 && cat <&3"
+        script = f"exec 3<>/dev/tcp/{server.hostname}/{server.port} && {print_request} >&3 && cat <&3"
 
     # Pass the script on standard input instead of as an argument, so that no process list shows the credentials.
-    said = host.run(f"timeout {SECONDS} bash <<'{MARK}'\n{script}\n{MARK}\n")
-    assert said.stdout.startswith("HTTP/"), f"nothing answers at {server.netloc}"
-    return str(said.stdout)
+    result = host.run(f"timeout {SECONDS} bash <<'{MARK}'\n{script}\n{MARK}\n")
+    assert result.stdout.startswith("HTTP/"), f"nothing answers at {server.netloc}"
+    return str(result.stdout)
 
 
 class _Said(io.BytesIO):

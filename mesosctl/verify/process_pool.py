@@ -62,9 +62,9 @@ def map_forked(items: Sequence[Item], work: Callable[[Item], Found], at_most: in
             while waiting and len(running) < at_most:
                 fork = _Fork(waiting.pop(), work)
                 running[fork.said] = fork
-            for said in wait(list(running)):
-                assert isinstance(said, Connection)
-                yield running.pop(said).found()
+            for pipe in wait(list(running)):
+                assert isinstance(pipe, Connection)
+                yield running.pop(pipe).found()
     finally:
         for fork in running.values():
             fork.end()
@@ -76,10 +76,10 @@ class _Fork(Generic[Item, Found]):
     def __init__(self, item: Item, work: Callable[[Item], Found]) -> None:
         self.item = item
         # `said` is the parent's end of the pipe, from which the result is read.
-        self.said, own = FORK.Pipe(duplex=False)
-        self._process: ForkProcess = FORK.Process(target=_do, args=(item, work, own), daemon=True)
+        self.said, child_pipe = FORK.Pipe(duplex=False)
+        self._process: ForkProcess = FORK.Process(target=_do, args=(item, work, child_pipe), daemon=True)
         self._process.start()
-        own.close()
+        child_pipe.close()
 
     def found(self) -> Found:
         """Return the process's result, and clean it up. Raises MesosctlError if it has exited without one."""
@@ -97,9 +97,9 @@ class _Fork(Generic[Item, Found]):
         self.said.close()
 
 
-def _do(item: Item, work: Callable[[Item], Found], own: Connection) -> None:
+def _do(item: Item, work: Callable[[Item], Found], pipe: Connection) -> None:
     # Ctrl-C reaches the child too. Ignore it, because the parent terminates its children.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     # A garbage collection would write to every inherited object, and so copy all of the parent's memory.
     gc.freeze()
-    own.send(work(item))
+    pipe.send(work(item))

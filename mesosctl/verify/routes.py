@@ -23,8 +23,8 @@ def open_routes(host: Host, url: str, role: Role, table: list[dict[str, str]]) -
 
     The requests are sent from `host` to the server at `url`, whose routes are listed in `table`.
     """
-    closed = [route for route in table if route["route"].removeprefix(PREFIXES[role]) not in PUBLIC[role]]
-    requests = [f"{route['method'].replace('*', 'GET')} {route['example']}" for route in closed]
+    protected = [route for route in table if route["route"].removeprefix(PREFIXES[role]) not in PUBLIC[role]]
+    requests = [f"{route['method'].replace('*', 'GET')} {route['example']}" for route in protected]
     statuses = anonymous_statuses(host, url, requests)
     assert len(statuses) == len(requests), f"{role} answered only {len(statuses)} of {len(requests)} requests"
     return [f"{request} ({status})" for request, status in zip(requests, statuses, strict=True) if status != 401]

@@ -133,28 +133,33 @@ class Overview:
         not.
         """
         usage = self._use(list(self._agents), containers=False)
-        counts = Counter(task.agent_id for task in self._tasks)
-        registered = {self._host(id) for id, (agent, _) in self._agents.items() if agent.endpoint}
-        nodes = [
-            AgentOverview(
-                host=self._host(id),
-                id=id,
-                state=state,
-                in_inventory=None if self._hosts is None else self._names[id] is not None,
-                tasks=counts[id],
-                cpus=_node_resource(agent, "cpus", usage.get(id)),
-                mem=_node_resource(agent, "mem", usage.get(id)),
-                disk=_node_resource(agent, "disk", usage.get(id)),
+        task_counts = Counter(task.agent_id for task in self._tasks)
+        registered_hosts = {self._host(id) for id, (agent, _) in self._agents.items() if agent.endpoint}
+
+        nodes: list[AgentOverview] = []
+        for id, (agent, state) in self._agents.items():
+            # The master still lists a host's earlier agent ids as unreachable after it has registered with a new one.
+            is_earlier_id = state == "unreachable" and not task_counts[id] and self._host(id) in registered_hosts
+            if is_earlier_id:
+                continue
+            nodes.append(
+                AgentOverview(
+                    host=self._host(id),
+                    id=id,
+                    state=state,
+                    in_inventory=None if self._hosts is None else self._names[id] is not None,
+                    tasks=task_counts[id],
+                    cpus=_node_resource(agent, "cpus", usage.get(id)),
+                    mem=_node_resource(agent, "mem", usage.get(id)),
+                    disk=_node_resource(agent, "disk", usage.get(id)),
+                )
             )
-            for id, (agent, state) in self._agents.items()
-            # The master remembers the earlier ids of a host.
-            if state != "unreachable" or counts[id] or self._host(id) not in registered
-        ]
-        known = set(self._names.values())
+
+        known_hosts = set(self._names.values())
         return nodes + [
             AgentOverview(host=host.name, id=None, state="missing", in_inventory=True, tasks=0)
             for host in self._hosts or ()
-            if host.name not in known
+            if host.name not in known_hosts
         ]
 
     def hosts(self) -> set[str]:
@@ -180,15 +185,15 @@ class Overview:
             for container in use.containers
         }
 
-        keys = {
+        container_keys = {
             (task.agent_id, task.id): (task.agent_id, task.framework_id, task.executor_id, task.nested_container)
             for task in self._tasks
         }
-        sharing = Counter(keys.values())
+        tasks_per_container = Counter(container_keys.values())
 
         def with_use(task: TaskOverview) -> TaskOverview:
-            key = keys[task.agent_id, task.id]
-            container = containers.get(key) if sharing[key] == 1 else None
+            key = container_keys[task.agent_id, task.id]
+            container = containers.get(key) if tasks_per_container[key] == 1 else None
             cpus, mem, disk = (_task_resource(getattr(task, name).allocated, name, container) for name in RESOURCES)
             return replace(task, cpus=cpus, mem=mem, disk=disk)
 
@@ -284,10 +289,12 @@ def selected(
     tasks: Iterable[TaskOverview], apps: Sequence[str], hosts: Sequence[str], framework: str | None
 ) -> Iterator[TaskOverview]:
     """Yield the tasks that match all the filters that are given. `apps` has absolute ids of apps, pods or groups."""
-    below = tuple(f"{id.rstrip('/')}/" for id in apps)
+    id_prefixes = tuple(f"{id.rstrip('/')}/" for id in apps)
     for task in tasks:
-        is_of_app = not apps or (task.app and f"{task.app}/".startswith(below))
-        if is_of_app and (not hosts or task.host in hosts) and framework in (None, task.framework):
+        is_of_app = not apps or (task.app and f"{task.app}/".startswith(id_prefixes))
+        is_on_host = not hosts or task.host in hosts
+        is_of_framework = framework in (None, task.framework)
+        if is_of_app and is_on_host and is_of_framework:
             yield task
 
 

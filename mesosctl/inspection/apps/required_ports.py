@@ -65,9 +65,9 @@ class RequiredPorts:
             return [_UNHEARD]
 
         before = self._before.get(app.id, ())
-        kept = [_successor(port, before, ports) for port in before if port.state == PortState.OPEN]
+        previously_open = [_successor(port, before, ports) for port in before if port.state == PortState.OPEN]
         demanded = [port for port in ports if (app.id, port.container_port) in self._demanded]
-        required = (port for port in ports if port.has_vip or port in kept or port in demanded)
+        required = (port for port in ports if port.has_vip or port in previously_open or port in demanded)
         return [port for port in required if port.state in (PortState.CLOSED, PortState.PENDING)]
 
     def has_only_unused(self, id: str) -> bool:

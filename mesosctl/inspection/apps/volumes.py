@@ -36,9 +36,9 @@ def spares_among(connection: ClusterConnection, holdings: Sequence[Holdings]) ->
 
     Only Marathon knows about moves, so the result is empty if it cannot be asked.
     """
-    idle = {volume.id for agent in holdings for volume in agent.volumes if volume.app and not volume.used_by}
+    unused_ids = {volume.id for agent in holdings for volume in agent.volumes if volume.app and not volume.used_by}
     try:
-        residents = Residents(connection.marathon).list() if idle else ()
+        residents = Residents(connection.marathon).list() if unused_ids else ()
     except MesosctlError:
         return {}
 
@@ -46,5 +46,5 @@ def spares_among(connection: ClusterConnection, holdings: Sequence[Holdings]) ->
     for resident in residents:
         kind = Spare.OUTDATED if resident.move is MoveStage.SWITCHED else Spare.INCOMPLETE
         if resident.spare:
-            spares |= {volume.id: kind for volume in resident.spare.volumes if volume.id in idle}
+            spares |= {volume.id: kind for volume in resident.spare.volumes if volume.id in unused_ids}
     return spares

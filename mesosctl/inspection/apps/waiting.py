@@ -94,13 +94,13 @@ def look(
     if not ids:
         return {}
 
-    shown = marathon.apps(id=posixpath.commonpath(list(ids)), embed=(*STATE, "readiness"))
-    for id in set(ids) - {app.id for app in shown}:
+    workloads = marathon.apps(id=posixpath.commonpath(list(ids)), embed=(*STATE, "readiness"))
+    for id in set(ids) - {app.id for app in workloads}:
         with suppress(NotFound):
-            shown.append(marathon.pod(id))
+            workloads.append(marathon.pod(id))
             deployments = marathon.deployments() if deployments is None else deployments
 
-    by_id = states(shown, marathon.queue(), deployments or ())
+    by_id = states(workloads, marathon.queue(), deployments or ())
     return {id: by_id[id] for id in ids if id in by_id}
 
 
@@ -145,8 +145,8 @@ def snapshots(
     Raises DeploymentReplaced if another change has taken their place, and MarathonError if a request is refused.
     """
     watch = _Watch(marathon, ids, deployments, goal.gone)
-    end = clock() + timeout
-    ready, unready = _Stopwatch(clock), _Stopwatch(clock)
+    deadline = clock() + timeout
+    ready_stopwatch, unready_stopwatch = _Stopwatch(clock), _Stopwatch(clock)
 
     while True:
         snapshot = watch.look()
@@ -158,9 +158,9 @@ def snapshots(
         is_ready = has_ended and watch.reached(snapshot) and snapshot.tasks.isdisjoint(goal.without)
 
         # The time for which the apps have been ready starts over whenever a task is replaced.
-        ready_seconds = ready.seconds(snapshot.tasks if is_ready else None)
-        unready_seconds = unready.seconds(True if has_ended and not is_ready else None)
-        is_late = clock() >= end
+        ready_seconds = ready_stopwatch.seconds(snapshot.tasks if is_ready else None)
+        unready_seconds = unready_stopwatch.seconds(True if has_ended and not is_ready else None)
+        is_late = clock() >= deadline
 
         # At the deadline, apps that are ready count as steady, even if they have not been ready for long enough.
         if is_ready and _has_settled(snapshot, goal, is_steady=is_late or ready_seconds >= goal.steady):
@@ -228,12 +228,12 @@ class _Watch:
             self._last = Snapshot(apps)
             return self._last
 
-        own_ids = {deployment.id for deployment in self._deployments}
-        own = [deployment for deployment in current if deployment.id in own_ids]
-        self.going_on = bool(own)
-        actions = tuple(f"{step.action} {step.target}" for deployment in own for step in deployment.current_actions)
-        step = sum(deployment.current_step for deployment in own)
-        steps = sum(deployment.total_steps for deployment in own)
+        awaited_ids = {deployment.id for deployment in self._deployments}
+        awaited = [deployment for deployment in current if deployment.id in awaited_ids]
+        self.going_on = bool(awaited)
+        actions = tuple(f"{step.action} {step.target}" for deployment in awaited for step in deployment.current_actions)
+        step = sum(deployment.current_step for deployment in awaited)
+        steps = sum(deployment.total_steps for deployment in awaited)
         self._last = Snapshot(apps=apps, step=step, steps=steps, actions=actions, begun=self._last.begun)
         return self._last
 
