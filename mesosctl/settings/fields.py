@@ -70,9 +70,10 @@ def inventory_key(kind: Kind, doc: str, **options: Unpack[KeyOptions]) -> Mappin
 
 
 class Key:
-    """A key of the inventory, as a `Section`, the schema and the reference use it.
+    """A key of the inventory, with everything that the reader, the JSON Schema and the reference page need.
 
-    `collect_keys` makes these from fields. Create one yourself only for a key whose value no field holds.
+    `collect_keys` makes these from fields. Create one yourself only for a key whose value no field holds. The arguments
+    are described in `setting` and `KeyOptions`.
     """
 
     def __init__(
@@ -115,6 +116,7 @@ def collect_keys(model: type[Any]) -> list[Key]:
 
 
 def _create_key(field: dataclasses.Field[Any]) -> Key:
+    """Return the `Key` that a dataclass field declares in its metadata."""
     kind, doc, options = field.metadata[_METADATA_NAME]
     field_default = field.default if field.default_factory is dataclasses.MISSING else field.default_factory()
 

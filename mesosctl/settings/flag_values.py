@@ -1,10 +1,15 @@
-"""The values that flags of mesos-master and mesos-agent accept, as far as they are known.
+"""Validates the values that an inventory gives to flags of mesos-master and mesos-agent.
 
-A program that refuses a value does not start, and that on all hosts, so typing errors must be found here. The
-catalogues next to this module give the type of each flag whose value is not free text: `boolean`, `duration`,
-`integer`, `number`, `size`, `rate`, `percentage`, or the allowed words with `|` between them. Syntax: stout's Duration,
-Bytes and flags of Apache Mesos (3rdparty/stout, docs/configuration). Any value may be `file:///path`, which the program
-reads.
+A master or agent does not start with an invalid value, and all hosts get the same flags. So a typing error must be
+found while the inventory is read.
+
+The *catalogues* are the files `*-flags.txt` next to this module. They list each program's flags, with the type of every
+flag that is not free text: `boolean`, `duration`, `integer`, `number`, `size`, `rate`, `percentage`, or the allowed
+words with `|` between them. The syntax of these types is that of Apache Mesos (Duration, Bytes and flags in
+3rdparty/stout, and docs/configuration). Any value may also be `file:///path`, and the program then reads it from that
+file.
+
+"Bundled" programs are mesosctl's own master, agent and Marathon. Clusterd is a fork of Apache Mesos.
 """
 
 from __future__ import annotations
@@ -21,17 +26,20 @@ from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
 
 UNITS = ("ns", "us", "ms", "secs", "mins", "hrs", "days", "weeks")
 _SHORT = {"s": "secs", "sec": "secs", "m": "mins", "min": "mins", "h": "hrs", "hr": "hrs", "d": "days", "": "secs"}
+"""Common abbreviations of units that Mesos does not accept, and the unit to suggest for each."""
 _DURATION = rf"[0-9]*\.?[0-9]+({'|'.join(UNITS)})"
 _SECONDS = dict(zip(UNITS, (1e-9, 1e-6, 1e-3, 1, 60, 3600, 86400, 604800), strict=True))
 
 
 def seconds_of(text: str) -> float | None:
-    """The seconds of a duration such as `15mins`; None for any other text."""
+    """Return the number of seconds in a duration such as `15mins`, or None for any other text."""
     match = re.fullmatch(_DURATION, text)
     return float(text.removesuffix(match[1])) * _SECONDS[match[1]] if match else None
 
 
 class _Duration(Text):
+    """A duration in Mesos' syntax. For a near miss such as `15s`, the error suggests `15secs`."""
+
     def __init__(self) -> None:
         super().__init__(f"a duration such as 15secs, in {', '.join(UNITS)}", _DURATION)
 
@@ -44,7 +52,7 @@ class _Duration(Text):
 
 
 class _Switch(ScalarKind):
-    """True or false, as elsewhere in the inventory, but written as the programs expect it."""
+    """A boolean flag. It accepts the inventory's spellings, such as `yes`, and returns one that the programs accept."""
 
     expected = Boolean.expected
 
@@ -61,6 +69,7 @@ KINDS: Mapping[str, ScalarKind] = {
     "rate": Text("a rate such as 1/10mins", rf"[0-9]+/{_DURATION}"),
     "percentage": Text("a percentage such as 95%", r"[0-9]+(\.[0-9]+)?%"),
 }
+"""The validator for each type name in the catalogues."""
 DURATION = KINDS["duration"]
 SIZE = KINDS["size"]
 
@@ -73,6 +82,7 @@ LIBPROCESS_SWITCHES = frozenset(
         *("SSL_VERIFY_CERT", "SSL_VERIFY_IPADD", "SSL_VERIFY_SERVER_CERT"),
     )
 )
+"""The environment variables of libprocess, Mesos' networking library, that have a boolean value."""
 
 ISOLATORS = frozenset(
     (
@@ -86,7 +96,7 @@ ISOLATORS = frozenset(
         *("volume/secret", "windows/cpu", "windows/mem"),
     )
 )
-"""Isolators that `isolation` can name without a module."""
+"""The built-in isolators, which the agent's flag `isolation` can list without loading a module."""
 
 
 CLUSTERD_FLAGS = {"cleanup_log_files": "integer", "http_cors_allowed_origins": ""}
@@ -95,26 +105,29 @@ CLUSTERD_FLAGS = {"cleanup_log_files": "integer", "http_cors_allowed_origins": "
 
 @cache
 def catalogue(program: str) -> Mapping[str, str]:
-    """The flags of `master` or `agent`, each with the kind of its value, "" for free text."""
+    """Return the flags of `master` or `agent`, each with the name of its type. That is "" for free text."""
     return {**_read_catalogue(f"mesos-{program}"), **CLUSTERD_FLAGS}
 
 
 @cache
 def marathon_flags() -> frozenset[str]:
-    """The flags of the bundled Marathon, in their written form; switches also as `disable_NAME`."""
+    """Return the names of the bundled Marathon's flags, including `disable_NAME` for each boolean flag."""
     kinds = _read_catalogue("marathon")
     return frozenset(kinds) | {f"disable_{name}" for name, kind in kinds.items() if kind == "boolean"}
 
 
 def unsupported_flags(program: str, flags: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
-    """Find what the bundled `master`, `agent` or `marathon` starts with but does not do. Yields the flag, the flag or
-    value as a message names it, and the reason.
+    """Yield those of `flags` that the bundled `master`, `agent` or `marathon` accepts but does not implement.
 
-    `unsupported-flags.txt` is generated from the runtime's declarations. Its columns are the program, the flag, a value
-    in the flag's list (or none for the whole flag), the default, and the reason.
+    Each result has the flag's name, the phrase by which a message refers to the flag or its value, and the reason. A
+    flag that is set to its default is not reported.
+
+    `unsupported-flags.txt` is generated from the runtime's declarations. Its columns are the program, the flag, an item
+    of the flag's comma-separated value (empty if the whole flag is unsupported), the default, and the reason.
     """
     if not flags:
         return
+
     for line in Path(__file__).with_name("unsupported-flags.txt").read_text(encoding="utf-8").splitlines():
         owner, flag, item, default, reason = line.split("\t")
         if owner != program or flag not in flags:
@@ -127,12 +140,16 @@ def unsupported_flags(program: str, flags: Mapping[str, str]) -> Iterator[tuple[
 
 
 def _read_catalogue(program: str) -> Mapping[str, str]:
+    """Return the flags in the file `PROGRAM-flags.txt`, each with the name of its type."""
     lines = Path(__file__).with_name(f"{program}-flags.txt").read_text(encoding="ascii").splitlines()
     return {name: kind for name, _, kind in (line.partition(" ") for line in lines)}
 
 
 class FlagValue(Free):
-    """The value of a flag of `master` or `agent`; the path's last part is the flag."""
+    """Reads the value of a flag of `master` or `agent`, and checks it against the flag's type.
+
+    The flag's name is the last part of the key's path.
+    """
 
     def __init__(self, program: str) -> None:
         self.program = program
@@ -145,6 +162,7 @@ class FlagValue(Free):
         return kind.read(node, path, reader)
 
     def _kind(self, flag: str) -> ScalarKind | None:
+        """Return the validator for a flag's value, or None if any text is valid."""
         if flag in LIBPROCESS_SWITCHES:
             return KINDS["boolean"]
         name = catalogue(self.program).get(flag, "")

@@ -1,9 +1,12 @@
-"""Names of flags and settings that may be given freely, and of those that the inventory owns elsewhere.
+"""Validates the names in an inventory's free-form mappings of flags, for Mesos, Marathon and ZooKeeper.
 
-Mesos ignores an unknown `MESOS_*` variable silently, so a typing slip must be found here. The catalogues
-`mesos-master-flags.txt` and `mesos-agent-flags.txt` hold all flags of Apache Mesos from 1.11 to its main branch, also
-those of builds with options, and `jsonp`, which only the bundled programs have; `mesosctl.settings.flag_values` says
-what values they take, and adds those of Clusterd.
+Some flags are *owned*: another key of the inventory sets them, so they are refused here. The tables `OWNED_…` map each
+such flag to the key that the error message recommends instead.
+
+Mesos silently ignores an unknown `MESOS_*` variable, so a misspelled name must be found here. The files
+`mesos-master-flags.txt` and `mesos-agent-flags.txt` list all flags of Apache Mesos from 1.11 to its main branch,
+including those that need a build option. They also list `jsonp`, which only mesosctl's own master and agent have.
+`mesosctl.settings.flag_values` reads these files, adds the flags of the fork Clusterd, and validates the values.
 """
 
 from __future__ import annotations
@@ -74,7 +77,7 @@ LIBPROCESS_FLAGS = {
     "LIBPROCESS_IP": "ip",
     "LIBPROCESS_PORT": "port",
 }
-"""Variables of libprocess that a flag sets too."""
+"""Environment variables of libprocess (Mesos' networking library), each with the flag that has the same effect."""
 LIBPROCESS = frozenset(
     "LIBPROCESS_" + name
     for name in (
@@ -88,7 +91,7 @@ LIBPROCESS = frozenset(
         "SSL_REVOKED_FILE",
     )
 )
-"""Variables of libprocess without a flag; they are kept under this name."""
+"""Environment variables of libprocess that have no equivalent flag. They are accepted under their own names."""
 _OLDER = {
     "allowed_capabilities": "effective_capabilities",
     "authenticate": "authenticate_frameworks",
@@ -96,12 +99,17 @@ _OLDER = {
     "executor_secret_key": "jwt_secret_key",
     "user_sorter": "role_sorter",
 }
-"""Names from earlier releases of Mesos, besides those with `slave` for `agent`."""
+"""Flags of earlier Mesos releases, with their current names. Names with `slave` for `agent` are translated in code."""
 _USELESS = frozenset(("help", "version"))
+"""Flags that make the program print something and exit. They are refused."""
 
 
 class OwnedName(Text):
-    """A free name, unless another key of the inventory sets it."""
+    """Reads the name of a flag or setting, and refuses it if it is in `owned`.
+
+    A name may also be written as an environment variable that begins with `prefix`. It is then converted to the flag's
+    name.
+    """
 
     def __init__(self, expected: str, pattern: str, owned: Mapping[str, str], prefix: str = "") -> None:
         super().__init__(expected, pattern)
@@ -112,6 +120,7 @@ class OwnedName(Text):
         name = text
         if self.prefix and text.startswith(self.prefix):
             name = text.removeprefix(self.prefix).lower()
+
         if name.startswith("--"):
             raise Wrong("write flags without dashes", name.lstrip("-"))
         if re.fullmatch(r"server\.[0-9]+", name) and "clientPort" in self.owned:
@@ -122,21 +131,24 @@ class OwnedName(Text):
 
 
 class MesosFlag(OwnedName):
-    """A flag of mesos-master or mesos-agent, also spelled MESOS_NAME; or a variable LIBPROCESS_NAME."""
+    """Reads the name of a flag of mesos-master or mesos-agent. `MESOS_NAME` and `LIBPROCESS_NAME` are accepted too."""
 
     def __init__(self, program: str, owned: Mapping[str, str]) -> None:
         super().__init__(f"a flag of mesos-{program}", "", owned, "MESOS_")
         self.program = program
 
     def parse(self, text: str) -> str:
+        """Return the current name of the flag. For an unknown flag, raise `Wrong` with the closest name."""
         if text in LIBPROCESS:
             return text
+
         name: str = super().parse(LIBPROCESS_FLAGS.get(text, text))
         known = catalogue(self.program).keys()
         if name not in known:
             name = _OLDER.get(name, name.replace("slave", "agent"))
         if name in known and name not in _USELESS:
             return name
+
         if name.startswith("no-") and name[3:] in known:
             raise Wrong("use `false` to turn a flag off", f"`{name[3:]}: false`")
         libprocess = text.startswith("LIBPROCESS_")

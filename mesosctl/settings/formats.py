@@ -1,6 +1,8 @@
-"""The forms of text that an inventory uses: names, addresses, paths, URLs, host keys, Mesos resources.
+"""Parsers for the formats of values in an inventory: names, addresses, paths, URLs, host keys and Mesos resources.
 
-Each parse function returns the value, normalised where there is more than one way to write it, or raises `Wrong`.
+Each `parse_…` function returns the value, normalised if there is more than one way to write it, or raises `Wrong`. The
+constants at the end of the module wrap these functions as *kinds* (see `kinds.py`), which `mesosctl.model` uses to
+declare the type of each key.
 """
 
 from __future__ import annotations
@@ -33,6 +35,7 @@ _KEY_TYPES = (
 
 
 def _check_hostname(text: str) -> str:
+    """Return a host name unchanged. Raises `Wrong` if it is too long, or has only digits and dots."""
     if len(text) > 253 or re.fullmatch(r"[0-9.]+", text):
         raise Wrong
     return text
@@ -61,6 +64,7 @@ def parse_address(text: str) -> str:
             if host and port.isdigit() and ":" not in host:
                 raise Wrong(f"`{text}` has a port; set ssh.port", host) from None
             raise Wrong from None
+
     if not re.fullmatch(_HOSTNAME, bare):
         if "/" in bare:
             raise Wrong("a network, not an address" if re.fullmatch(r"[0-9./]+", bare) else "")
@@ -91,7 +95,7 @@ def parse_domain(text: str) -> str:
 
 
 def parse_host_network(text: str) -> str:
-    """Parse an IPv4 network of /12 to /24 whose addresses a host can give to itself."""
+    """Parse an IPv4 network of /12 to /24 whose addresses can be assigned to a host's own interfaces."""
     import ipaddress
 
     try:
@@ -111,6 +115,8 @@ def parse_network(text: str) -> str:
         return str(ipaddress.ip_network(text))
     except ValueError:
         pass
+
+    # If only the host bits are wrong, as in 10.0.0.5/8, suggest the network that was probably meant.
     try:
         network = ipaddress.ip_network(text, strict=False)
     except ValueError:
@@ -136,10 +142,13 @@ def parse_host_key(text: str) -> str:
         if any(f" {known} " in f"{text} " for known in _KEY_TYPES):
             raise Wrong("a host key must not contain host names", text[text.index(" ") + 1 :][:40] + "…")
         raise Wrong
+
     try:
         blob = binascii.a2b_base64(encoded.encode(), strict_mode=True)
     except (binascii.Error, ValueError):
         raise Wrong("the key is incomplete: its base64 text ends early or has invalid characters") from None
+
+    # The decoded key begins with the length and the name of its type. At least 32 bytes of key must follow.
     length = int.from_bytes(blob[:4], "big")
     if blob[4 : 4 + length] != kind.encode() or len(blob) < length + 36:
         raise Wrong(f"the {kind} key is incomplete")
@@ -177,7 +186,7 @@ def parse_http_url(text: str) -> str:
 
 
 def parse_mirror(text: str) -> str:
-    """Parse the address of a registry mirror. A path is refused, because older Docker does not start with one."""
+    """Parse the URL of a registry mirror. A path is refused, because older versions of Docker do not start with one."""
     address = parse_http_url(text)
     server = "/".join(address.split("/")[:3])
     if address != server:
@@ -209,10 +218,14 @@ class ProxyAddress(NamedTuple):
     username: str | None
     password: str | None
     mark: nodes.Mark
+    """Where the address is written in the inventory."""
 
 
 class ProxyAddressKind(ScalarKind):
-    """`http://[user:password@]host:port`. Messages never repeat the text, because it may contain a password."""
+    """Reads a proxy's address, `http://[user:password@]host:port`.
+
+    Error messages never repeat the text, because it may contain a password.
+    """
 
     expected = "http://HOST:PORT/ or https://HOST:PORT/"
 
@@ -221,17 +234,23 @@ class ProxyAddressKind(ScalarKind):
         return value if value is INVALID else value._replace(mark=node.mark)
 
     def parse(self, text: str) -> ProxyAddress:
+        """Split the text into the proxy's URL and its credentials. The scheme defaults to http, but a port is required.
+
+        The `mark` of the result is a placeholder, which `read` replaces.
+        """
         match = re.fullmatch(r"(?:([A-Za-z][A-Za-z0-9+.-]*)://)?(?:(.*)@)?([^@/?#]*)/?", text)
         if not match and re.search(r"\.pac$|/wpad\.dat$", text, re.IGNORECASE):
             expected = "the proxy that the file names after PROXY, as http://HOST:PORT/"
             raise Wrong("this is the address of a PAC file, which the hosts' tools cannot read", expected=expected)
         if not match:
             raise Wrong
+
         scheme, credentials, server = match[1], match[2], match[3]
         host_and_port = re.fullmatch(r"(\[[^\]]+\]|[^:\[\]]+)(?::([0-9]{1,5}))?", server)
         if not host_and_port:
             raise Wrong
         host = parse_address(host_and_port[1])
+
         if scheme is None and not host_and_port[2]:
             raise Wrong
         scheme = scheme or "http"
@@ -239,6 +258,7 @@ class ProxyAddressKind(ScalarKind):
             raise Wrong(f"a proxy of the scheme {scheme} is not supported")
         if not host_and_port[2] or not 1 <= int(host_and_port[2]) <= 65535:
             raise Wrong("the proxy has no port" if not host_and_port[2] else "the proxy's port is out of range")
+
         username, password = _split_credentials(credentials)
         return ProxyAddress(ProxyUrl(scheme.lower(), host, int(host_and_port[2])), username, password, nodes.Mark(1, 1))
 
@@ -247,6 +267,7 @@ class ProxyAddressKind(ScalarKind):
 
 
 def _split_credentials(text: str | None) -> tuple[str | None, str | None]:
+    """Return the decoded user name and password in a URL's `user[:password]`, with None for a missing part."""
     if text is None:
         return None, None
     from urllib.parse import unquote
@@ -258,13 +279,17 @@ def _split_credentials(text: str | None) -> tuple[str | None, str | None]:
 
 
 class _File(ScalarKind):
-    """A file of the control machine; relative paths start at the inventory's folder."""
+    """Base of the kinds whose text is the path of a file on the machine that runs mesosctl.
+
+    A relative path starts at the inventory's folder.
+    """
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         text = super().read(node, path, reader)
         return INVALID if text is INVALID else self._read_file(named_file(text, reader), node.mark, reader)
 
     def _read_file(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
+        """Return the key's value for this file, or report an error and return `INVALID`."""
         raise NotImplementedError
 
     def parse(self, text: str) -> str:
@@ -277,18 +302,19 @@ class _File(ScalarKind):
 
 
 class FilePath(_File):
-    """A file whose path is the value."""
+    """Reads the path of a file, and warns if the file does not exist."""
 
     expected = "a path on this machine"
 
     def _read_file(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
-        if not os.path.isfile(file):  # False for names that no file can have
+        # Unlike `Path.is_file`, this never raises an error for an impossible name, such as one that is too long.
+        if not os.path.isfile(file):
             reader.warning(mark, f"the file {file} does not exist")
         return file
 
 
 class BundleFile(_File):
-    """The path of a bundle, which `mesosctl bundle create` may not have made yet."""
+    """Reads the path of an offline bundle. The file may be missing, because `mesosctl bundle create` makes it later."""
 
     expected = "a path on this machine"
 
@@ -297,7 +323,7 @@ class BundleFile(_File):
 
 
 class FileContent(_File):
-    """A file whose content is the value. `check` raises Wrong for invalid content."""
+    """Reads the file at the given path, and returns its content. `check` raises `Wrong` for invalid content."""
 
     def __init__(self, expected: str, check: Callable[[str], object]) -> None:
         self.expected = expected
@@ -341,7 +367,10 @@ def check_certificates(content: str) -> None:
 
 
 def extract_certificates(content: str) -> str:
-    """Return the certificates of a PEM file without its other content, such as a private key. Raise `Wrong` if none."""
+    """Return only the certificates in a PEM text, dropping duplicates and other content such as a private key.
+
+    Raises `Wrong` if there is no certificate, or if one is invalid.
+    """
     import ssl
 
     from mesosctl.shared import client_tls
@@ -359,7 +388,7 @@ def extract_certificates(content: str) -> str:
 
 
 class TarballFile(Text):
-    """A tarball: an http(s) address, or an existing file of the control machine, which becomes an absolute path."""
+    """Reads the location of a tarball: an http(s) URL, or an existing local file, whose path is made absolute."""
 
     def __init__(self) -> None:
         super().__init__("a .tar.gz file: a path, or an http or https address", parse=parse_tarball_location)
@@ -369,26 +398,38 @@ class TarballFile(Text):
         if text is INVALID or "://" in text:
             return text
         file = named_file(text, reader)
-        if not os.path.isfile(file):  # False for names that no file can have
+        # Unlike `Path.is_file`, this never raises an error for an impossible name, such as one that is too long.
+        if not os.path.isfile(file):
             return reader.error(node.mark, f"the file {file} does not exist")
         return str(file.absolute())
 
 
 class ResourceValue(Kind):
-    """A Mesos resource: a scalar, ranges `[31000-32000]` or a set `{a,b}`; YAML's own list of ranges is read too."""
+    """Reads the amount of a Mesos resource: a number, ranges such as `[31000-32000]`, or a set such as `{a,b}`."""
 
     expected = 'a number, ranges such as "[31000-32000]", or a set such as "{a,b}"'
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
+        """Return the amount in Mesos' syntax, without white space.
+
+        The resource's name, which is the last part of `path`, limits the form: `cpus`, `mem`, `disk` and `gpus` must be
+        numbers, and `ports` must be ranges.
+        """
         text = self._convert_to_text(node)
         if text is None:
             return reader.error(node.mark, f"`{path[-1]}` is {describe_node(node)}", expected=self.expected)
+
         text = "".join(text.split())
+        # A reserved resource has its role in parentheses, as in `cpus(web)`.
         name = path[-1].partition("(")[0]
+
+        # A number.
         if re.fullmatch(r"[0-9]{1,15}(\.[0-9]{1,3})?", text) and name != "ports":
             if name == "gpus" and "." in text:
                 return reader.error(node.mark, "gpus must be whole numbers", expected="a whole number")
             return text
+
+        # Ranges.
         if re.fullmatch(r"\[[0-9]{1,15}-[0-9]{1,15}(,[0-9]{1,15}-[0-9]{1,15})*\]", text) and name not in _SCALARS:
             pairs = [pair.split("-") for pair in text[1:-1].split(",")]
             if any(int(low) > int(high) for low, high in pairs):
@@ -396,6 +437,8 @@ class ResourceValue(Kind):
             if name == "ports" and any(int(high) > 65535 for _, high in pairs):
                 return reader.error(node.mark, "a port is out of range", expected="ports up to 65535")
             return text
+
+        # A set.
         if re.fullmatch(r"\{[^{},;]+(,[^{},;]+)*\}", text) and name not in (*_SCALARS, "ports"):
             return text
         return reader.error(node.mark, f"`{path[-1]}` is not {self._describe_expected(name)}")
@@ -406,6 +449,11 @@ class ResourceValue(Kind):
         return 'ranges such as "[31000-32000]"' if name == "ports" else self.expected
 
     def _convert_to_text(self, node: nodes.Node) -> str | None:
+        """Return a node as text in Mesos' syntax, or None if it cannot be a resource.
+
+        Without quotes, YAML reads `[1-2]` as a list, and `{a,b}` as a mapping without values. Both are turned back into
+        text.
+        """
         if isinstance(node, nodes.Scalar):
             return None if node.null else node.text
         if isinstance(node, nodes.Sequence) and all(isinstance(item, nodes.Scalar) for item in node.items):
@@ -421,6 +469,7 @@ class ResourceValue(Kind):
 
 
 _SCALARS = ("cpus", "mem", "disk", "gpus")
+"""The resources whose amount must be a number."""
 
 PORT = Integer(1, 65535, "a port")
 ADDRESS = Text("a host name or IP address", parse=parse_address)
@@ -459,7 +508,7 @@ INPUT_LIMITS = MapOf(WORD, COUNT, "a mapping of the names of limits to numbers")
 
 
 class AttributeValue(ScalarKind):
-    """The value of an agent's attribute; Mesos separates attributes with `;`."""
+    """Reads the value of an agent's attribute. It must not contain `;`, with which Mesos separates attributes."""
 
     expected = "text without `;`"
 

@@ -1,4 +1,9 @@
-"""A host in one word, `[NAME=][USER@]ADDRESS[:PORT]`: an argument of `init`, or an entry in a list of hosts."""
+"""Parses and formats host entries, which describe a host in one word: `[NAME=][USER@]ADDRESS[:PORT]`.
+
+The inventory's lists of hosts consist of such entries, and so do the arguments of `mesosctl init`. An entry for
+ZooKeeper may also be a part of a zk:// URL, or have the two ports of a server line in zoo.cfg. `host_range.py` expands
+a word that stands for several hosts.
+"""
 
 from __future__ import annotations
 
@@ -20,17 +25,19 @@ _ENTRY = (
 
 
 class HostEntry(NamedTuple):
-    """The parts that are not given are None or empty."""
+    """The parts of a host entry. A part that the entry leaves out is None or empty."""
 
     address: str
     name: str | None = None
     user: str | None = None
     port: int | None = None
     scheme: str = ""
-    """`zk://HOST:2181,HOST:2181/mesos` is a list of two entries, one with the scheme and one with the path."""
+    """"zk://" or "". The URL `zk://HOST:2181,HOST:2181/mesos` is read as two entries: the first has the scheme, and the
+    last has `zk_path`.
+    """
     zk_path: str = ""
     peer_ports: tuple[int, ...] = ()
-    """Those of a line of zoo.cfg, `HOST:2888:3888`."""
+    """ZooKeeper's peer port and election port, if the entry is written as in zoo.cfg: `HOST:2888:3888`."""
 
     @property
     def has_ip_address(self) -> bool:
@@ -47,17 +54,22 @@ class HostEntry(NamedTuple):
 
 
 def parse(text: str) -> HostEntry:
-    """The entry of a single host. Raises Wrong."""
-    if host_range.expand(text) != [text]:  # 10.0.0.21-40 has the syntax of a host name
+    """Parse the entry of a single host. Raises `Wrong` for invalid text, and for a range of hosts."""
+    # A range such as 10.0.0.21-40 would otherwise be accepted as a host name.
+    if host_range.expand(text) != [text]:
         raise Wrong("this is a range; give a single host")
     if line := re.fullmatch(r"#?server\.[0-9]+=(.+:[0-9]+:[0-9]+)", text):
         raise Wrong("a list has no ZooKeeper ids: the hosts record them", line[1])
-    if _is_ipv6(text.rpartition("=")[2].rpartition("@")[2]):  # its last groups are not ports
+
+    # Put a bare IPv6 address in brackets, so that its last groups are not read as ports.
+    if _is_ipv6(text.rpartition("=")[2].rpartition("@")[2]):
         text = re.sub(r"[^=@]+$", r"[\g<0>]", text)
+
     match = re.fullmatch(_ENTRY, text)
     ports = [int(match[part]) for part in ("port", "peer", "election") if match[part]] if match else []
     if not match or not all(1 <= port <= 65535 for port in ports):
         raise Wrong
+
     return HostEntry(
         address=_part(form.ADDRESS, match["address"]),
         name=_name(match["name"]) if match["name"] else None,
@@ -70,7 +82,7 @@ def parse(text: str) -> HostEntry:
 
 
 def text(entry: HostEntry) -> str:
-    """The opposite of `parse`."""
+    """Return an entry as text that `parse` accepts."""
     name = f"{entry.name}=" if entry.name else ""
     user = f"{entry.user}@" if entry.user else ""
     ports = "".join(f":{port}" for port in (entry.port, *entry.peer_ports) if port)
@@ -79,7 +91,11 @@ def text(entry: HostEntry) -> str:
 
 
 def with_addresses(entries: Sequence[HostEntry]) -> list[HostEntry]:
-    """An entry may be just the name that another one gives a host. This puts the way to the host in its place."""
+    """Return the entries, with each reference to a host's name replaced by that host's address.
+
+    For example, the entry `m1` gets the address 10.0.0.1 if another entry is `m1=10.0.0.1`. It also gets that entry's
+    port, unless it has its own.
+    """
     named = {entry.name.lower(): entry for entry in entries if entry.name}
 
     def with_address(entry: HostEntry) -> HostEntry:
@@ -90,7 +106,10 @@ def with_addresses(entries: Sequence[HostEntry]) -> list[HostEntry]:
 
 
 def merged(first: HostEntry, second: HostEntry) -> HostEntry:
-    """One entry with the name, user and port that either of two entries for a host has. Raises Wrong."""
+    """Combine two entries for the same host, taking the name, user and port from whichever has them.
+
+    Raises `Wrong` if the entries contradict each other.
+    """
     for part in ("name", "user", "port"):
         known, given = getattr(first, part), getattr(second, part)
         if known is None:
@@ -111,7 +130,7 @@ def _is_ipv6(text: str) -> bool:
 
 
 def _name(text: str) -> str:
-    """A host that was listed by its IPv4 address has that as its name, and may keep it."""
+    """Parse a host's name. An IPv4 address is accepted, because a host that was listed by its address has that name."""
     return _part(form.IP_ADDRESS if re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text) else form.HOST_NAME, text)
 
 
@@ -123,6 +142,7 @@ def _user(text: str) -> str:
 
 
 def _part(kind: Text, text: str) -> str:
+    """Parse one part of an entry. An error describes that part instead of the whole entry."""
     try:
         value: str = kind.parse(text)
     except Wrong as wrong:
@@ -131,7 +151,7 @@ def _part(kind: Text, text: str) -> str:
 
 
 class HostEntryKind(ScalarKind):
-    """An item of a list, read into the entries of the hosts that it stands for."""
+    """Reads an item of a list of hosts. The result is a list of entries, because the item may be a range."""
 
     expected = f"a host as {SYNTAX}"
 

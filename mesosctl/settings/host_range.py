@@ -1,4 +1,7 @@
-"""Several hosts in one word: `node[01:20].corp`, `10.0.0.21-40` or `10.0.0.21-10.0.0.40`. Both ends are included."""
+"""Expands and edits ranges of hosts, which list several hosts in one word of the inventory.
+
+A range is written as `node[01:20].corp`, `10.0.0.21-40` or `10.0.0.21-10.0.0.40`. Both ends are included.
+"""
 
 from __future__ import annotations
 
@@ -19,28 +22,36 @@ _ADDRESSES = rf"(?<![^=@/])(?P<first>{_IPV4})-(?P<last>[0-9.]+)(?![^:/])"
 
 
 class _Range(NamedTuple):
+    """A parsed range: a number for each host, and functions that turn such numbers back into text."""
+
     numbers: range
     one: Callable[[int], str]
-    """Writes the entry of a single host."""
+    """Returns the word for the single host with this number."""
     several: Callable[[int, int], str]
-    """Writes a part of the range, in the form that the operator chose."""
+    """Returns the word for the hosts from a first to a last number, in the syntax that the operator chose."""
 
 
 def expand(word: str) -> list[str]:
-    """One word for each host. A word without a range stands for itself. Raises Wrong."""
+    """Return a word for each host in a range, or `[word]` if it has no range. Raises `Wrong` for an invalid range."""
     hosts = _parse(word)
     return [hosts.one(number) for number in hosts.numbers] if hosts else [word]
 
 
 def changed(word: str, change: Callable[[str], Sequence[str]]) -> list[str]:
-    """The words that remain when `change` has replaced each host. Hosts that it keeps stay together as ranges."""
+    """Replace each host in `word` by the words that `change` returns for it, and return all resulting words.
+
+    `change` returns an empty list to remove a host. Consecutive hosts that it leaves unchanged stay together as a
+    range.
+    """
     hosts = _parse(word)
     if not hosts:
         return list(change(word))
+
     replacements = {number: list(change(hosts.one(number))) for number in hosts.numbers}
     kept = {number for number in hosts.numbers if replacements[number] == [hosts.one(number)]}
     if len(kept) == len(hosts.numbers):
         return [word]
+
     words = []
     for is_kept, group in groupby(hosts.numbers, key=lambda number: number in kept):
         run = list(group)
@@ -52,12 +63,14 @@ def changed(word: str, change: Callable[[str], Sequence[str]]) -> list[str]:
 
 
 def _parse(word: str) -> _Range | None:
+    """Return the range in a word, or None if it has none. Raises `Wrong` for an invalid range."""
     if match := re.search(NUMBERS, word):
         hosts = _of_numbers(match)
     elif match := re.search(_ADDRESSES, word):
         hosts = _of_addresses(match)
     else:
         return None
+
     if "=" in word:
         raise Wrong("a range cannot have a name", expected="a range without `NAME=`, or one entry for each host")
     if len(re.findall(NUMBERS, word)) > 1:
@@ -70,7 +83,10 @@ def _parse(word: str) -> _Range | None:
 
 
 def _of_numbers(match: re.Match[str]) -> _Range:
-    """The first number sets the width, so `[01:20]` gives 01, 02 and so on, and `[1:20]` gives 1, 2."""
+    """Return the range for a match such as `[01:20]`.
+
+    The first number sets the width, so `[01:20]` gives 01, 02 and so on, and `[1:20]` gives 1, 2.
+    """
     width = len(match["first"])
     return _Range(
         range(int(match["first"]), int(match["last"]) + 1),
@@ -80,6 +96,7 @@ def _of_numbers(match: re.Match[str]) -> _Range:
 
 
 def _of_addresses(match: re.Match[str]) -> _Range:
+    """Return the range for a match such as `10.0.0.21-40` or `10.0.0.21-10.0.0.40`."""
     omitted = "" if "." in match["last"] else match["first"].rpartition(".")[0] + "."
     try:
         numbers = range(int(IPv4Address(match["first"])), int(IPv4Address(omitted + match["last"])) + 1)
@@ -94,4 +111,5 @@ def _of_addresses(match: re.Match[str]) -> _Range:
 
 
 def _in_place_of(match: re.Match[str], text: str) -> str:
+    """Return the searched word, with `text` in place of the matched part."""
     return match.string[: match.start()] + text + match.string[match.end() :]

@@ -1,7 +1,10 @@
-"""The kinds of values in an inventory: how each is read from YAML, and how JSON Schema describes it.
+"""The basic *kinds*, or types, of values in an inventory: text, numbers, booleans, choices, lists and mappings.
 
-A scalar is read from its text by the kind of its key, so YAML's own interpretations (`no` as false, `1:30` as 90, `010`
-as 8) never count.
+Each key of the inventory is declared with a kind. The kind reads and validates the key's YAML node, and provides its
+JSON Schema.
+
+The YAML parser leaves every scalar as text, and only the kind interprets it. So YAML's own conversions (`no` to false,
+`1:30` to 90, `010` to 8) never apply.
 """
 
 from __future__ import annotations
@@ -44,9 +47,9 @@ class Kind:
     """Whether the value must not be shown."""
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
-        """Return the value of a node. If it is wrong, report that to `reader` and return `INVALID`.
+        """Return the value of a node. If it is invalid, report that to `reader` and return `INVALID`.
 
-        `path` is the key that has the value, such as `("zookeeper", "client_port")`.
+        `path` identifies the key whose value is read, such as `("zookeeper", "client_port")`.
         """
         raise NotImplementedError
 
@@ -73,6 +76,7 @@ class ScalarKind(Kind):
             return reader.error(node.mark, f"{name} is {describe_node(node)}", expected=self.expected)
         if any(not c.isprintable() for c in node.text):
             return reader.error(node, f"{name} has a line break or control character", expected=self.expected)
+
         try:
             return self.parse(node.text)
         except Wrong as wrong:
@@ -86,7 +90,7 @@ class ScalarKind(Kind):
 
 
 class Text(ScalarKind):
-    """Text with its own syntax: a pattern, a parse function (which may normalise), or both."""
+    """Text that must match `pattern`, pass the function `parse`, or both. `parse` may also normalise it."""
 
     def __init__(
         self, expected: str, pattern: str = "", parse: Callable[[str], Any] | None = None, suggestion: str = ""
@@ -106,7 +110,7 @@ class Text(ScalarKind):
 
 
 class Free(ScalarKind):
-    """Any text on one line, including numbers and true/false, as it is written."""
+    """Any text on one line, kept as it is written, even if it looks like a number or a boolean. `null` becomes ""."""
 
     expected = "text on one line"
 
@@ -223,9 +227,10 @@ class Either(ScalarKind):
 
 
 class ListOf(Kind):
-    """A list of different values, read into a tuple. It may also be written as text: `docker,mesos`, or one value.
+    """A list of values, read into a tuple. Duplicates are dropped with a warning.
 
-    `is_phrase` says that a value may have spaces and commas, so that text is always a single value.
+    The list may also be written as text, such as `docker,mesos` or a single value. With `is_phrase`, a value may
+    contain spaces and commas, so such text is never split.
     """
 
     def __init__(self, item: Kind, *, minimum: int = 0, example: str = "", is_phrase: bool = False) -> None:
@@ -255,7 +260,9 @@ class ListOf(Kind):
         return tuple(values)
 
     def items(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> list[nodes.Node] | None:
-        """Return the nodes of the values. If the node is not a list, report that and return None."""
+        """Return the nodes of the list's values. If the node is neither a list nor text, report that and return
+        None.
+        """
         if isinstance(node, nodes.Sequence):
             return node.items
         if isinstance(node, nodes.Scalar) and not node.null:
@@ -278,6 +285,7 @@ class MapOf(Kind):
         self.expected = expected
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
+        """Return the valid entries. Invalid ones are reported, and left out."""
         if isinstance(node, nodes.Scalar) and node.null:
             return MappingProxyType({})
         if not isinstance(node, nodes.Mapping):

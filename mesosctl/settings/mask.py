@@ -1,4 +1,9 @@
-"""Hides the values of secrets in everything that leaves the engine: diffs, messages, the audit log."""
+"""Replaces secrets by asterisks in text that mesosctl prints or logs, such as diffs, messages and the audit log.
+
+`Mask` is the entry point. It hides three things: the cluster's known secrets, in every encoding that a file may use;
+anything that looks like a password by its context (`PLACES`); and the bodies of private keys (`hide_keys`). Much of the
+text is unified diffs, in which each line begins with a *sign*: `+`, `-` or a space.
+"""
 
 from __future__ import annotations
 
@@ -18,10 +23,10 @@ from mesosctl.support.substrings import Substrings
 HIDDEN = "********"
 
 VALUE = r"""(?:'[^'\n]*'|"(?:\\.|[^"\\\n])*"|\\.|['"][^\n]*|[^\s;'"\\])+"""
-"""A value as configuration files, JSON and shells write it. Quotes that are not closed reach to the end of the line."""
+"""Matches a value in a configuration file, JSON or a shell. An unclosed quote extends to the end of the line."""
 NAMES = r"(?:password|passwd|passphrase|secret)"
 PLACES = re.compile(
-    # A password in an address may hold `@` and `/`; a port is none.
+    # A password in a URL may contain `@` and `/`. A port number after the colon is not a password.
     r"(?P<url>[a-z+]://[^/\s:@'\"<>]*:(?!\d+(?:[/,\s'\"<>]|$)))[^\s'\"<>]{1,512}(?=@)"
     rf"|(?P<line>^[-+ ]?[ \t]*[\w.]*{NAMES}[ \t]*[=:][ \t]*)[^\s\"'][^\n]*"
     rf"|(?P<key>{NAMES}\\*[\"']?[ \t]*[=:][ \t]*){VALUE}"
@@ -32,32 +37,36 @@ PLACES = re.compile(
     r"|(?P<header>\bAuthorization:[ \t]*\w+[ \t]+)[^\s'\"]+",
     re.IGNORECASE | re.MULTILINE,
 )
-"""Places of secrets that the inventory does not contain, such as a file's former content or an old password."""
+"""Matches secrets by their context, which finds those that the inventory does not know, such as an old password.
+
+In each alternative, the named group is the text before the secret, which stays visible.
+"""
 
 MARKER = re.compile(r"-{4,5} ?(BEGIN|END) ([A-Z0-9 ]+?) ?-{4,5}")
-"""The first and the last line of a PEM block, also of PGP and SSH2, and what it holds."""
+"""Matches the BEGIN or END line of a PEM, PGP or SSH2 block. Group 2 is the block's type, such as "PRIVATE KEY"."""
 PRIVATE = "PRIVATE KEY"
 BODY = re.compile(
     r"[-+ \t>]*(?:[A-Za-z0-9+/]{24,}={0,2}|[A-Za-z0-9+/]*={1,2}|=[A-Za-z0-9+/]{4}"
     r"|(?:Proc-Type|DEK-Info|Version|Comment|Subject|Hash|Charset): .*)?\s*"
 )
-"""A line of a key's body."""
+"""Matches a line in the body of a key: base64, a header or an empty line."""
 TAIL = re.compile(r"[-+ \t>]*[A-Za-z0-9+/=]*\s*")
-"""The same right before the last line, where it may be short."""
+"""Matches the last line of a key's body, which may be shorter than `BODY` allows."""
 LONE = re.compile(r"[-+ ](?![0-9a-fA-F]+$)[A-Za-z0-9+/]{40,}={0,2}")
-"""A line of a diff that may come from the middle of a key; the next one may be its last and short."""
+"""Matches a long base64 line in a diff. It may be the middle of a key whose BEGIN and END are outside the hunk."""
 PATIENCE = 3
-"""After this many lines of other text, an unfinished key counts as cut off."""
+"""After this many consecutive lines that are not like a key's body, a key without an END line counts as cut off."""
 
 
 def hide_keys(text: str) -> str:
-    """The text without the content of private keys.
+    """Return the text with the bodies of private keys hidden.
 
-    A block may be cut off at either end, have the signs of a diff before its lines, or be a single line with `\n` in
-    it.
+    A key may be cut off at either end, have a diff's signs before its lines, or be a single line with escaped newlines.
+    Consecutive hidden lines are collapsed into one.
     """
     if PRIVATE not in text and "@@" not in text:
         return text
+
     keys = _Keys(diff=re.search(r"^@@ ", text, re.MULTILINE) is not None)
     shown: list[str] = []
     for line in text.split("\n"):
@@ -65,15 +74,19 @@ def hide_keys(text: str) -> str:
         if unbegun:
             _hide_above(shown)
         shown.append(hidden)
+
     return "\n".join(line for line, next_ in zip(shown, [*shown[1:], ""], strict=True) if not _repeats(line, next_))
 
 
 def _hide_above(lines: list[str]) -> None:
-    """Hide the lines at the end of a text that belong to a key which began before it."""
+    """Hide, in place, the last of `lines` that look like the body of a key.
+
+    This is for a key whose END line follows, but whose BEGIN line is not in the text.
+    """
     passed: set[str] = set()
     for index in range(len(lines) - 1, -1, -1):
         sign = lines[index][:1]
-        # The last line of a key is often short. A diff has two of them, one for each sign.
+        # The last line of a key's body is often short. A diff has two such lines, the removed one and the added one.
         last = not passed or (sign in ("-", "+") and sign not in passed)
         if not (TAIL if last else BODY).fullmatch(lines[index]):
             break
@@ -82,7 +95,7 @@ def _hide_above(lines: list[str]) -> None:
 
 
 def _hidden(line: str) -> str:
-    """A hidden line of a key. The sign of the diff stays."""
+    """Return asterisks in place of a line of a key. A diff's sign is kept, and so is an empty line."""
     if not line.strip("-+ \t\r"):
         return line
     sign = line[0] if line[0] in "-+ " else ""
@@ -90,45 +103,63 @@ def _hidden(line: str) -> str:
 
 
 def _repeats(line: str, following: str) -> bool:
+    """Whether a line is completely hidden, and the next line is the same."""
     return line == following and line.endswith(HIDDEN) and len(line) <= len(HIDDEN) + 1
 
 
 class _Keys:
-    """Follows blocks of keys from line to line."""
+    """Hides private keys one line at a time, and remembers between lines whether it is inside a key.
+
+    `diff` says that the text is a unified diff.
+    """
 
     def __init__(self, *, diff: bool = False) -> None:
         self._diff = diff
         self._inside = ""
-        """The kind of block that the next line is in, "" outside of blocks."""
+        """The type of the PEM block that the next line is in, or "" outside of blocks."""
         self._signed = diff
-        """Whether the block's lines have the signs of a diff. If not, a `+` at the start of one is part of the key."""
+        """Whether the block's lines begin with a diff's sign. If not, a leading `+` is part of the key."""
         self._others = 0
+        """How many consecutive lines inside a key did not look like its body."""
         self._lone = False
+        """Whether the last line of a diff looked like part of a key, although no BEGIN line came before it."""
 
     def line(self, line: str) -> tuple[str, bool]:
-        """The line as it may be shown, and whether it ends a private key that has not begun."""
+        """Return the line with any key in it hidden, and whether it is the END line of a key whose BEGIN was not seen.
+
+        In that case the earlier lines were not recognised as a key, and the caller may still hide them.
+        """
         markers = list(MARKER.finditer(line))
         if not markers:
             return self._between(line), False
+
         unbegun, shown, at = False, "", 0
         for marker in markers:
-            # a key that is a single line of JSON has its body between the markers, or what is left of it
+            # A key on a single line, as in JSON, has its body between the markers. If it is cut off, one marker is
+            # missing.
             shown += self._within(line[at : marker.start()], ends=marker[1] == "END" and PRIVATE in marker[2])
             shown += marker[0]
             at = marker.end()
             if marker[1] == "END" and not self._inside:
                 unbegun = PRIVATE in marker[2] and not line[: marker.start()].strip("-+ \t>")
             self._inside = marker[2] if marker[1] == "BEGIN" else ""
+
         self._signed = self._diff or markers[0].start() > 0
         self._others, self._lone = 0, False
         return shown + self._within(line[at:], ends=False), unbegun
 
     def _within(self, part: str, *, ends: bool) -> str:
+        """Mask the text before, between or after the markers of a line.
+
+        `ends` says that the END marker of a private key follows. Base64 text just before it is then hidden, even if no
+        BEGIN marker was seen.
+        """
         if PRIVATE in self._inside and part.strip("-+ \t\r"):
             return HIDDEN
         return re.sub(r"(?:[A-Za-z0-9+/=]|\\[nr]){16,}$", HIDDEN, part) if ends else part
 
     def _between(self, line: str) -> str:
+        """Mask a line that has no BEGIN or END marker, if it seems to belong to a private key."""
         if PRIVATE in self._inside:
             if BODY.fullmatch(line):
                 self._others = 0
@@ -137,6 +168,7 @@ class _Keys:
             if self._others >= PATIENCE:
                 self._inside = ""
         elif self._diff and not self._inside:
+            # A long base64 line starts a possible key, and shorter base64 lines continue it.
             self._lone = LONE.fullmatch(line) is not None or (self._lone and TAIL.fullmatch(line) is not None)
             return _hidden(line) if self._lone else line
         return line
@@ -155,38 +187,47 @@ class MaskedCluster(HasSecrets, Protocol):
 
 
 class Mask:
-    """Replaces each secret of a cluster, in every spelling that a rendered file may have, and the values in places
-    where files usually have secrets: a diff also shows former content.
+    """A callable that returns a text with the secrets of a cluster hidden.
 
-    Output that comes line by line, from one thread per host, is followed from call to call, because only the first line
-    of a private key says what it is.
+    It hides each known secret, in every encoding that a generated file may use. It also hides values in places where
+    files usually have secrets, because a diff shows a file's former content too.
+
+    A host's output arrives one line at a time, in that host's own thread. Only the first line of a private key shows
+    that it is one, so each thread remembers between calls whether it is inside a key.
     """
 
     def __init__(self, cluster: MaskedCluster) -> None:
         spellings = {spelling for value in masks(cluster) if value for spelling in _spellings(cluster, value)}
         self._spellings = Substrings(spellings)
-        # socat's file of credentials has nothing but `user:password`
+
+        # socat's credentials file contains only `user:password`, so a password there is recognised by the user name.
         user = re.escape(cluster.proxy.username or "")
         self._login = re.compile(rf"(?m)^([-+ ]?{user}:).+$") if user else None
+
         self._thread = threading.local()
-        # Some diffs grow with the number of hosts, and most hosts report the same texts.
+        # Cache the results, because some diffs grow with the number of hosts, and most hosts report the same texts.
         self._without_values = functools.lru_cache(maxsize=1024)(self._hide_values)
         self._without_keys = functools.lru_cache(maxsize=256)(hide_keys)
         self._turn = threading.Lock()
 
     def __call__(self, text: str) -> str:
-        with self._turn:  # or each thread would work on the same long text before the first has its result
+        # Without the lock, every thread would mask the same long text before the first result is cached.
+        with self._turn:
             return self._without_values(self._without_keys(text) if "\n" in text else self._line(text))
 
     def _hide_values(self, text: str) -> str:
-        # A pattern of all spellings would take long to compile: each host adds keys and passwords.
-        if present := self._spellings.found_in(text):  # the longest first: a spelling may contain a shorter one
+        """Hide the known secrets in a text, and everything that its context shows to be a secret."""
+        # Only the spellings that occur are compiled. A pattern of all would be slow to compile, because each host adds
+        # keys and passwords.
+        # They come longest first, because one spelling may contain a shorter one.
+        if present := self._spellings.found_in(text):
             text = re.sub("|".join(map(re.escape, present)), HIDDEN, text)
         if self._login:
             text = self._login.sub(rf"\1{HIDDEN}", text)
         return PLACES.sub(lambda match: f"{match[match.lastgroup or 0]}{HIDDEN}", text)
 
     def _line(self, line: str) -> str:
+        """Hide a single line if it belongs to a private key, judging by the earlier lines of the same thread."""
         keys: _Keys | None = getattr(self._thread, "keys", None)
         if keys is None:
             if PRIVATE not in line:
@@ -196,10 +237,15 @@ class Mask:
 
 
 def _spellings(cluster: MaskedCluster, value: str) -> set[str]:
+    """Return the forms that a secret may have in a file: plain, and escaped for URLs, XML, JSON or a shell.
+
+    They include forms with a doubled `%`, and the base64 of `PROXY_USER:secret` that HTTP Basic authentication uses.
+    """
     percent = quote(value, safe="")
     xml = html.escape(value, quote=False)
     user = cluster.proxy.username or ""
     backslashed = re.sub(r'(["\\$`])', r"\\\1", value)
+
     spellings = {
         value,
         percent,

@@ -1,6 +1,7 @@
-"""The tree that `yaml_parser` makes of a YAML document. Each node knows its place in the text.
+"""The nodes of a parsed YAML document, as `yaml_parser` creates them for an inventory.
 
-Scalars stay text. The kind of their key interprets them later.
+Each node knows its position in the text, so that an error message can point at it. Scalars are kept as text, and are
+interpreted later by the type that their key is declared with (see `kinds.py`).
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from typing import NamedTuple
 
 
 class Mark(NamedTuple):
-    """A place in the text, both 1-based; the column counts characters."""
+    """A position in the text. Lines and columns start at 1, and columns count characters."""
 
     line: int
     column: int
@@ -24,7 +25,7 @@ class Scalar:
     end: Mark
     text: str
     plain: bool
-    """Written without quotes."""
+    """Whether the scalar is written without quotes."""
 
     @property
     def null(self) -> bool:
@@ -41,19 +42,24 @@ class Sequence:
 class Mapping:
     mark: Mark
     entries: dict[str, tuple[Scalar, Node]] = field(default_factory=dict)
-    """Key text to key and value."""
+    """For the text of each key, the key's node and the value's node."""
     is_flow: bool = False
-    """Written in braces."""
+    """Whether the mapping is written in braces."""
 
 
 Node = Scalar | Sequence | Mapping
 
 
 def words(scalar: Scalar, separators: str = ",") -> Iterator[Scalar]:
-    """The parts of a text between separators and white space. Each has its own place if the text is on one line."""
+    """Split a scalar at white space and at the characters in `separators`, and yield a scalar for each word.
+
+    Each word gets its own position if the scalar is written on one line, without escapes. Otherwise all words get the
+    position of the whole scalar.
+    """
     start, end = scalar.mark, scalar.end
     quotes = 0 if scalar.plain else 1
     is_verbatim = start.line == end.line and end.column - start.column == len(scalar.text) + 2 * quotes
+
     for word in re.finditer(rf"[^{separators}\s]+", scalar.text):
         if is_verbatim:
             start, end = (Mark(scalar.mark.line, scalar.mark.column + quotes + offset) for offset in word.span())

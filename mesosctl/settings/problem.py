@@ -1,4 +1,8 @@
-"""Problems of an inventory with their place, and the error that carries all of them."""
+"""Errors and warnings about an inventory file, and how they are printed.
+
+An `InventoryProblem` is printed like a compiler's message, with the line of the file and a caret under the position.
+`InvalidInventory` is the exception that carries all problems of a file.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from mesosctl.support.frozen import frozen
 from mesosctl.support.text import printable_line
 
 WIDTH = 160
-"""Characters of a source line that are shown; longer lines are cut around the caret."""
+"""The most characters of a source line that are shown. Of a longer line, the part around the caret is shown."""
 
 
 @frozen(kw_only=True)
@@ -21,9 +25,9 @@ class InventoryProblem:
     severity: Severity
     file: Path
     line: int
-    """1-based; 0 for the whole file (it cannot be read)."""
+    """The line, starting at 1. It is 0 if the problem concerns the whole file, for example because it is unreadable."""
     column: int
-    """1-based, in characters; 0 for the whole file."""
+    """The column in characters, starting at 1. It is 0 if the problem concerns the whole file."""
     message: str
     expected: str = ""
     suggestion: str = ""
@@ -31,11 +35,10 @@ class InventoryProblem:
     source: str = ""
     """The line of the file, with what looks like a secret masked."""
     caret: int = 0
-    """Index into `source` of the character that the column means."""
+    """The index in `source` of the character that `column` refers to."""
 
     def __str__(self) -> str:
-        """Several lines: place and message, the source line with a caret below it, what was expected, and a
-        suggestion."""
+        """Return the position and the message, followed by the source line, what was expected and a suggestion."""
         place = f"{self.file}:{self.line}:{self.column}" if self.line else str(self.file)
         lines = [f"{place}: {self.severity}: {printable_line(self.message)}"]
         if self.source.strip():
@@ -71,7 +74,7 @@ class InvalidInventory(InventoryError):
 
 
 def nearest(word: str, choices: Iterable[str]) -> str:
-    """The choice that was probably meant, or ""."""
+    """Return the choice that a mistyped word most resembles, or "" if none is close. Ignores case and punctuation."""
     import difflib
 
     def plain(text: str) -> str:
@@ -83,7 +86,7 @@ def nearest(word: str, choices: Iterable[str]) -> str:
 
 
 def _pointed(source: str, caret: int) -> tuple[str, str]:
-    """The source line, safe for a terminal, and the line with the caret."""
+    """Return two lines: the source line, made safe for a terminal, and a line with a caret under the position."""
     if len(source) > WIDTH:
         start = max(0, min(caret - WIDTH // 2, len(source) - WIDTH))
         source, caret = source[start : start + WIDTH], caret - start
@@ -92,7 +95,7 @@ def _pointed(source: str, caret: int) -> tuple[str, str]:
 
 
 def _blank(character: str) -> str:
-    """White space as wide as a character on a terminal."""
+    """Return white space that is as wide on a terminal as the character."""
     if character == "\t" or character.isascii():
         return "\t" if character == "\t" else " "
     import unicodedata

@@ -1,7 +1,7 @@
-"""The short ways to write the section `proxy`, which are those of the variables http_proxy and no_proxy.
+"""Expands the short forms of the inventory's section `proxy` into the keys of `mesosctl.model.proxy`.
 
-People copy these values from their shell, so the inventory accepts them, and this module turns them into the keys of
-`mesosctl.model.proxy`.
+People copy the values of http_proxy and no_proxy from their shell, so the inventory accepts them as they are: a single
+URL, which may contain credentials, and a list of hosts, domains and networks in one text.
 """
 
 from __future__ import annotations
@@ -36,7 +36,8 @@ def expand_no_proxy(node: nodes.Node) -> nodes.Mapping:
 
     for item in node.items if isinstance(node, nodes.Sequence) else [node]:
         if not isinstance(item, nodes.Scalar):
-            lists["hosts"].items.append(item)  # Reading `hosts` reports it.
+            # This is invalid. The error is reported when `hosts` is read.
+            lists["hosts"].items.append(item)
             continue
         for word in nodes.words(item, separators=",;|"):
             key, text = _classify_exception(word.text)
@@ -46,20 +47,21 @@ def expand_no_proxy(node: nodes.Node) -> nodes.Mapping:
 
 
 def _classify_exception(text: str) -> tuple[str, str]:
-    """Return the key to which one word of no_proxy belongs, and its value there."""
+    """Return the key (`hosts`, `domains` or `cidrs`) for one entry of no_proxy, and the entry's value for that key."""
+    # A wildcard such as 10.1.* becomes the network 10.1.0.0/16.
     if wildcard := re.fullmatch(r"((?:[0-9]+\.){1,3})\*(?:\.\*)*", text):
         octets = wildcard[1].split(".")[:-1]
         return "cidrs", f"{'.'.join([*octets, '0', '0', '0'][:4])}/{8 * len(octets)}"
     if "/" in text:
         return "cidrs", text
 
-    # To most tools, a name also covers the names below it.
+    # Most tools let a name in no_proxy match its subdomains too, so a name with a dot counts as a domain.
     is_domain = "." in text and re.search("[A-Za-z]", text) and ":" not in text
     return "domains" if is_domain else "hosts", text
 
 
 def _create_mapping(mark: nodes.Mark, values: dict[str, nodes.Node]) -> nodes.Mapping:
-    """Return a mapping node whose keys are not in the text. Each gets the place of its value."""
+    """Return a mapping node whose keys do not appear in the file. Each key gets the position of its value."""
     mapping = nodes.Mapping(mark)
     for word, value in values.items():
         mapping.entries[word] = (nodes.Scalar(value.mark, value.mark, word, plain=True), value)
@@ -67,12 +69,16 @@ def _create_mapping(mark: nodes.Mark, values: dict[str, nodes.Node]) -> nodes.Ma
 
 
 def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) -> None:
-    """Move credentials from the addresses to `username` and `password`, and keep only the certificates of `ca`."""
+    """Normalise the values that were read from the section `proxy`, in place.
+
+    Credentials in the URLs are moved to `username` and `password`, and `ca` is reduced to its certificates.
+    """
     addresses = {name: values[name] for name in ("http", "https", "ftp") if name in values}
     for name, address in addresses.items():
         values[name] = address.url
         if address.username is None:
             continue
+
         place = (*path, name)
         if _is_new(values, "username", address.username, place, reader):
             values["username"] = address.username
@@ -86,7 +92,7 @@ def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) 
 
 
 def _is_new(values: dict[str, Any], key: str, value: str, place: KeyPath, reader: SettingsReader) -> bool:
-    """Whether the user name or password in an address is the first one. A second, different one is reported."""
+    """Whether `values` has no `key` yet. If it has one that differs from `value`, this also reports an error."""
     known = values.get(key)
     if isinstance(known, Secret):
         known = known.value

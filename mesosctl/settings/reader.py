@@ -1,8 +1,8 @@
-"""Collects problems, and the place of every key, while an inventory is read.
+"""The `SettingsReader`, which collects errors, warnings and the position of every key while an inventory is read.
 
-Checks examine the finished `Cluster` and name a wrong value by its path, e.g. `("zookeeper", "client_port")`; the
-reader knows where it is written. A problem that involves an invalid value is dropped, so that one mistake is reported
-once.
+Later checks examine the finished `Cluster`, and identify a wrong value only by its *path*, such as `("zookeeper",
+"client_port")`. The reader knows where that key is written in the file. It drops a problem that involves a value which
+was already reported as invalid, so that each mistake is reported once.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from mesosctl.support.frozen import frozen
 
 KeyPath = tuple[str, ...]
 ANY = "*"
-"""Stands for any name of a free mapping."""
+"""In a path, this stands for any name in a mapping whose names the operator chooses, such as `flags`."""
 
 
 class Invalid:
@@ -29,7 +29,7 @@ INVALID: Final = Invalid()
 
 @frozen()
 class UnplacedProblem:
-    """A problem before it is given the text of its line."""
+    """An error or warning with its position, but without the file name and source line of an `InventoryProblem`."""
 
     severity: Severity
     mark: Mark
@@ -39,7 +39,10 @@ class UnplacedProblem:
 
 
 class SettingsReader:
-    """Collects the problems of an inventory. Its relative paths start at `folder`."""
+    """The state of reading one inventory: its problems so far, the positions of its keys, and which secrets it needs.
+
+    Relative paths in the inventory start at `folder`.
+    """
 
     def __init__(
         self,
@@ -53,26 +56,33 @@ class SettingsReader:
     ) -> None:
         self.folder = folder
         self.elsewhere = elsewhere
-        """The full path of a key of that name, e.g. `mesos.quorum`, or ""."""
+        """Returns the full path of a key with the given name, such as `mesos.quorum` for `quorum`, or "" if there is
+        none.
+        """
+
         self.require_secrets = require_secrets
+        """Whether it is an error if a reference to a secret (`env:NAME` or `file:PATH`) has no value."""
         self.require_logins = require_logins
         """Whether the secrets for SSH and sudo must have values too."""
         self.uses_proxy = uses_proxy
         """False if the proxy's password need not have a value."""
         self.copies_secrets = copies_secrets
         """False if the secrets that mesosctl only copies to hosts, such as a registry's password, need no values."""
+
         self.findings: dict[UnplacedProblem, None] = {}
+        """The problems in the order in which they were reported. The dict serves as an ordered set."""
         self.hidden: dict[int, int] = {}
-        """Lines of the text with the column from which on they are not to be shown."""
+        """For each line with a secret, the column from which the line must not be shown."""
         self.files: dict[Path, None] = {}
-        """Files that the inventory names: secrets, keys and certificates."""
+        """The files that the inventory refers to, such as secrets, keys and certificates."""
+
         self._places: dict[KeyPath, Mark] = {(): Mark(1, 1)}
         self._cleared: dict[KeyPath, Mark] = {}
         self._broken: set[KeyPath] = set()
         self._malformed: set[Mark] = set()
 
     def place(self, path: KeyPath, mark: Mark) -> None:
-        """Remember the place of a key's value."""
+        """Remember where the value at a path is written."""
         self._places[path] = mark
 
     def given(self, path: KeyPath) -> bool:
@@ -84,7 +94,7 @@ class SettingsReader:
         self._cleared[path] = mark
 
     def mentions(self, path: KeyPath) -> bool:
-        """Whether the inventory decides about a key, with a value or with `null`."""
+        """Whether the inventory sets a key, either to a value or to `null`."""
         return self.given(path) or path in self._cleared
 
     def lines(self) -> dict[KeyPath, int]:
@@ -103,7 +113,7 @@ class SettingsReader:
         return INVALID
 
     def malformed(self, mark: Mark, message: str) -> None:
-        """Report invalid YAML at a place. Nothing else is reported there."""
+        """Report invalid YAML at a position, and suppress later errors at the same position."""
         self.error(mark, message)
         self._malformed.add(mark)
 
@@ -120,7 +130,7 @@ class SettingsReader:
         self._broken.add(path)
 
     def where(self, path: KeyPath) -> Mark:
-        """Return the place of a key, or of the nearest section around it."""
+        """Return the position of a key, or of the nearest enclosing section if the inventory does not have the key."""
         while path not in self._places:
             path = path[:-1]
         return self._places[path]

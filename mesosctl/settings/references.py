@@ -1,6 +1,9 @@
-"""Resolves the secrets of an inventory: references (`env:NAME`, `file:PATH`) are read only here.
+"""Reads the secrets of an inventory, and resolves the paths of the files that it refers to.
 
-Nothing in this module, and none of its messages, contains a value.
+An inventory normally has only a *reference* to a secret: `env:NAME` or `file:PATH`. No other module resolves these. No
+message from this module contains a secret's value.
+
+Not every command needs every secret. The subclasses of `SecretKind` differ in when a missing value is an error.
 """
 
 from __future__ import annotations
@@ -18,8 +21,9 @@ from mesosctl.settings.values import Secret
 from mesosctl.support.text import utf16
 
 LITERAL = "literal"
+"""The reference of a `Secret` that is written in the inventory itself."""
 PLAIN_TEXT = "the inventory contains a secret in plain text"
-"""The message of a warning."""
+"""The warning for such a secret."""
 _VARIABLE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*):-([^}]*)\}")
 _SHELL_VARIABLE = re.compile(r"\$[A-Z_][A-Z0-9_]*|\$\{[A-Za-z_][A-Za-z0-9_]*\}")
 _SECRET_WORD = re.compile(r'credential|secret|passw|keytab|token|api_?key|"auth"', re.IGNORECASE)
@@ -29,7 +33,7 @@ MARATHON_SECRETS = ("http_credentials", "mesos_authentication_secret", "ssl_keys
 
 
 class SecretKind(Kind):
-    """A reference to a secret, or (with a warning) the secret itself."""
+    """Reads a reference to a secret into a `Secret`. Any other text is taken as the secret itself, with a warning."""
 
     expected = "env:NAME or file:PATH"
     note = expected
@@ -40,6 +44,7 @@ class SecretKind(Kind):
             reader.hide(node.mark)
             what = describe_node(node) if not isinstance(node, nodes.Scalar) or node.null else "empty"
             return reader.error(node.mark, f"`{path[-1]}` is {what}", expected=self.expected)
+
         scheme, _, rest = node.text.partition(":")
         if scheme == "env":
             return self._read_variable(rest, node, reader)
@@ -51,6 +56,7 @@ class SecretKind(Kind):
         return {"type": "string", "minLength": 1}
 
     def _is_required(self, reader: SettingsReader) -> bool:
+        """Whether a missing value is an error. If it is not, the `Secret` gets the value None."""
         return reader.require_secrets
 
     def _read_variable(self, name: str, node: nodes.Scalar, reader: SettingsReader) -> Any:
@@ -62,9 +68,15 @@ class SecretKind(Kind):
         return self._create_secret(f"env:{name}", value, node, reader)
 
     def _read_file(self, text: str, node: nodes.Scalar, reader: SettingsReader) -> Any:
+        """Return the `Secret` in the file at the path `text`, without a final line break, or report an error.
+
+        An unreadable or empty file is an error only if the secret is required. A file that other users can access gets
+        a warning.
+        """
         reference = f"file:{text}"
         if not text or not text.isprintable():
             return reader.error(node, "`file:` needs a path", expected="file:PATH")
+
         path = named_file(text, reader)
         try:
             with path.open("rb") as file:
@@ -76,6 +88,7 @@ class SecretKind(Kind):
                 return Secret(reference, None)
             reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8 text"
             return reader.error(node, f"the secret cannot be read from {path}: {reason}")
+
         value = value.removesuffix("\n").removesuffix("\r")
         if not value and self._is_required(reader):
             return reader.error(node, f"the secret file {path} is empty")
@@ -90,7 +103,7 @@ class SecretKind(Kind):
 
 
 class LoginSecretKind(SecretKind):
-    """A secret for SSH or sudo. It may be missing until a host asks for it: a key often makes it needless."""
+    """A secret for SSH or sudo. It may be missing until a host asks for it, because an SSH key is often enough."""
 
     def _is_required(self, reader: SettingsReader) -> bool:
         return reader.require_logins
@@ -117,7 +130,7 @@ PROXY_PASSWORD = ProxyPasswordKind()
 
 
 class PemSecretKind(CopiedSecretKind):
-    """A secret of several lines."""
+    """A secret that may have several lines, such as a private key in PEM format."""
 
     def _create_secret(self, reference: str, value: str | None, node: nodes.Scalar, reader: SettingsReader) -> Any:
         return Secret(reference, value)
@@ -134,9 +147,13 @@ class MarathonFlagValue(Free):
 
 
 def holds_secret(name: str, value: str) -> bool:
-    """Whether a setting may contain a secret itself, not just its path."""
+    """Whether the value of a setting may contain a secret, judging by its name and form. A path to one does not
+    count.
+    """
+    # A URL with credentials.
     if re.search(r"://[^/]*@", value):
         return True
+    # JSON, in which any field may be a secret.
     if value.lstrip().startswith(("{", "[")):
         return _SECRET_WORD.search(name + value) is not None
     return _SECRET_WORD.search(name) is not None and not re.fullmatch(r"/.*|file://.*|true|false|[0-9]*", value)
@@ -156,7 +173,10 @@ def read_literal_secret(
 
 
 def secret(reference: str, *, option: str | None = None) -> Secret:
-    """Resolve a reference from an `option` of the command line. Raises UsageError."""
+    """Return the secret for a reference that was given on the command line, in `option`.
+
+    Raises UsageError if the text is not a reference, or if the secret is unreadable, empty or has several lines.
+    """
     scheme, _, rest = reference.partition(":")
     if scheme == "env" and rest:
         value = os.environ.get(rest)
@@ -169,23 +189,30 @@ def secret(reference: str, *, option: str | None = None) -> Secret:
             raise UsageError(f"the secret {reference} cannot be read: {reason}") from None
     else:
         raise UsageError(f"write a secret as a reference: {SecretKind.expected}", where=option)
+
     if not value or not _is_one_line(value):
         raise UsageError(f"the secret {reference} is empty, or more than one line of text")
     return Secret(reference, value)
 
 
 def resolve(text: str, folder: Path) -> Path:
-    """Resolve a path of the inventory: `~` is the home directory, `${NAME:-PATH}` a variable of the environment or
-    else PATH, and relative paths start at the inventory's folder."""
+    """Return the file that a path in the inventory refers to. A relative path starts at `folder`.
+
+    `~` is the home directory. `${NAME:-PATH}` is the environment variable NAME, or PATH if that is not set.
+    """
     text = _VARIABLE.sub(lambda variable: os.environ.get(variable[1]) or variable[2], text)
     try:
         return folder / Path(text).expanduser()
-    except RuntimeError:  # no such user
+    # The user in `~user` does not exist.
+    except RuntimeError:
         return folder / text
 
 
 def named_file(text: str, reader: SettingsReader) -> Path:
-    """Return the path of a file that the inventory refers to, and note that a copy of the inventory needs it too."""
+    """Resolve the path of a file that the inventory refers to, record it in `reader.files`, and return it.
+
+    A copy of the inventory needs the recorded files too.
+    """
     path = resolve(text, reader.folder)
     reader.files[path] = None
     return path
@@ -208,9 +235,9 @@ def masks(cluster: HasSecrets) -> tuple[str, ...]:
 
 
 def _read_text(file: BinaryIO) -> str:
-    """Return the text of a secret's file. It has more than MAX_SIZE characters if the file is too large.
+    """Return the text in a secret's file. If the file is too large, the result is longer than MAX_SIZE characters.
 
-    A byte-order mark of UTF-8 is kept, because it is part of passwords and passphrases that are in use.
+    A UTF-8 byte-order mark is kept, because existing passwords and passphrases may include it.
     """
     data = file.read(4 * (MAX_SIZE + 4))
     return data.decode("utf-16" if utf16(data) else "utf-8")
