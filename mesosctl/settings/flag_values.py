@@ -132,10 +132,12 @@ def unsupported_flags(program: str, flags: Mapping[str, str]) -> Iterator[tuple[
         owner, flag, item, default, reason = line.split("\t")
         if owner != program or flag not in flags:
             continue
+
         value = flags[flag]
+        is_default = value == default or (value, default) in (("0", "false"), ("1", "true"), ("false", ""))
         if item and item in (part.strip() for part in value.split(",")):
             yield flag, f"`{item}` in `{flag}`", reason
-        elif not item and value != default and (value, default) not in (("0", "false"), ("1", "true"), ("false", "")):
+        elif not item and not is_default:
             yield flag, f"`{flag}`", reason
 
 

@@ -123,7 +123,8 @@ class OwnedName(Text):
 
         if name.startswith("--"):
             raise Wrong("write flags without dashes", name.lstrip("-"))
-        if re.fullmatch(r"server\.[0-9]+", name) and "clientPort" in self.owned:
+        is_zookeeper_member = re.fullmatch(r"server\.[0-9]+", name) and "clientPort" in self.owned
+        if is_zookeeper_member:
             raise Wrong(f"`{text}` is derived from the hosts", expected="the role zookeeper and a zookeeper_id")
         if name in self.owned:
             raise Wrong(f"`{text}` cannot be set here", expected=f"{self.owned[name]} in its place")
@@ -143,17 +144,17 @@ class MesosFlag(OwnedName):
             return text
 
         name: str = super().parse(LIBPROCESS_FLAGS.get(text, text))
-        known = catalogue(self.program).keys()
-        if name not in known:
+        known_flags = catalogue(self.program).keys()
+        if name not in known_flags:
             name = _OLDER.get(name, name.replace("slave", "agent"))
-        if name in known and name not in _USELESS:
+        if name in known_flags and name not in _USELESS:
             return name
 
-        if name.startswith("no-") and name[3:] in known:
+        if name.startswith("no-") and name[3:] in known_flags:
             raise Wrong("use `false` to turn a flag off", f"`{name[3:]}: false`")
-        libprocess = text.startswith("LIBPROCESS_")
-        names = LIBPROCESS if libprocess else known - _USELESS
-        raise Wrong(f"mesos-{self.program} has no flag `{text}`", nearest(text if libprocess else name, names))
+        is_libprocess = text.startswith("LIBPROCESS_")
+        names = LIBPROCESS if is_libprocess else known_flags - _USELESS
+        raise Wrong(f"mesos-{self.program} has no flag `{text}`", nearest(text if is_libprocess else name, names))
 
     def schema(self) -> dict[str, Any]:
         names = sorted(catalogue(self.program).keys() - _USELESS - self.owned.keys())

@@ -102,7 +102,9 @@ def parse_host_network(text: str) -> str:
         network = ipaddress.IPv4Network(text)
     except ValueError:
         raise Wrong from None
-    if not 12 <= network.prefixlen <= 24 or network.is_loopback or network.is_multicast or network.is_unspecified:
+
+    is_reserved = network.is_loopback or network.is_multicast or network.is_unspecified
+    if not 12 <= network.prefixlen <= 24 or is_reserved:
         raise Wrong
     return str(network)
 
@@ -458,10 +460,10 @@ class ResourceValue(Kind):
             return None if node.null else node.text
         if isinstance(node, nodes.Sequence) and all(isinstance(item, nodes.Scalar) for item in node.items):
             return "[" + ",".join(item.text for item in node.items if isinstance(item, nodes.Scalar)) + "]"
-        if isinstance(node, nodes.Mapping) and all(
-            isinstance(value, nodes.Scalar) and value.null for _, value in node.entries.values()
-        ):
-            return "{" + ",".join(node.entries) + "}"
+        if isinstance(node, nodes.Mapping):
+            has_only_keys = all(isinstance(value, nodes.Scalar) and value.null for _, value in node.entries.values())
+            if has_only_keys:
+                return "{" + ",".join(node.entries) + "}"
         return None
 
     def schema(self) -> dict[str, Any]:

@@ -99,8 +99,8 @@ def with_addresses(entries: Sequence[HostEntry]) -> list[HostEntry]:
     named = {entry.name.lower(): entry for entry in entries if entry.name}
 
     def with_address(entry: HostEntry) -> HostEntry:
-        meant = None if entry.name else named.get(entry.address.lower())
-        return entry._replace(address=meant.address, port=entry.port or meant.port) if meant else entry
+        target = None if entry.name else named.get(entry.address.lower())
+        return entry._replace(address=target.address, port=entry.port or target.port) if target else entry
 
     return list(map(with_address, entries))
 
@@ -111,12 +111,12 @@ def merged(first: HostEntry, second: HostEntry) -> HostEntry:
     Raises `Wrong` if the entries contradict each other.
     """
     for part in ("name", "user", "port"):
-        known, given = getattr(first, part), getattr(second, part)
-        if known is None:
-            first = first._replace(**{part: given})
-        elif given not in (None, known):
+        first_value, second_value = getattr(first, part), getattr(second, part)
+        if first_value is None:
+            first = first._replace(**{part: second_value})
+        elif second_value not in (None, first_value):
             raise Wrong(
-                f"{second.address} has the {part} {given} here, but {known} in an earlier entry",
+                f"{second.address} has the {part} {second_value} here, but {first_value} in an earlier entry",
                 expected=f"one {part} for each host; it is enough to give it once",
             )
     return first

@@ -54,11 +54,11 @@ def changed(word: str, change: Callable[[str], Sequence[str]]) -> list[str]:
 
     words = []
     for is_kept, group in groupby(hosts.numbers, key=lambda number: number in kept):
-        run = list(group)
-        if is_kept and len(run) > 1:
-            words.append(hosts.several(run[0], run[-1]))
+        numbers = list(group)
+        if is_kept and len(numbers) > 1:
+            words.append(hosts.several(numbers[0], numbers[-1]))
         else:
-            words += [entry for number in run for entry in replacements[number]]
+            words += [entry for number in numbers for entry in replacements[number]]
     return words
 
 
@@ -97,15 +97,15 @@ def _of_numbers(match: re.Match[str]) -> _Range:
 
 def _of_addresses(match: re.Match[str]) -> _Range:
     """Return the range for a match such as `10.0.0.21-40` or `10.0.0.21-10.0.0.40`."""
-    omitted = "" if "." in match["last"] else match["first"].rpartition(".")[0] + "."
+    omitted_prefix = "" if "." in match["last"] else match["first"].rpartition(".")[0] + "."
     try:
-        numbers = range(int(IPv4Address(match["first"])), int(IPv4Address(omitted + match["last"])) + 1)
+        numbers = range(int(IPv4Address(match["first"])), int(IPv4Address(omitted_prefix + match["last"])) + 1)
     except ValueError:
         expected = "a range such as 10.0.0.21-40 or 10.0.0.21-10.0.0.40"
         raise Wrong(f"`{match[0]}` is not a range of addresses", expected=expected) from None
 
     def several(first: int, last: int) -> str:
-        return _in_place_of(match, f"{IPv4Address(first)}-{str(IPv4Address(last)).removeprefix(omitted)}")
+        return _in_place_of(match, f"{IPv4Address(first)}-{str(IPv4Address(last)).removeprefix(omitted_prefix)}")
 
     return _Range(numbers, one=lambda number: _in_place_of(match, str(IPv4Address(number))), several=several)
 

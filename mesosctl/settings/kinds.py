@@ -250,8 +250,8 @@ class ListOf(Kind):
 
         values: list[Any] = []
         for index, item in enumerate(items):
-            place = (*path, str(index))
-            reader.place(place, item.mark)
+            item_path = (*path, str(index))
+            reader.place(item_path, item.mark)
             value = self.item.read(item, (*path[:-1], f"{path[-1]}[{index}]"), reader)
             if value is not INVALID and value in values:
                 reader.warning(item.mark, f"listed twice in `{path[-1]}`")
@@ -302,12 +302,12 @@ class MapOf(Kind):
                 continue
 
             reader.place((*path, name), key.mark)
-            read = self.value.read(value, (*path, name), reader)
-            if read is INVALID:
+            parsed = self.value.read(value, (*path, name), reader)
+            if parsed is INVALID:
                 reader.invalidate((*path, name))
                 reader.invalidate((*path, ANY))
             else:
-                values[name] = read
+                values[name] = parsed
         return MappingProxyType(values)
 
     def schema(self) -> dict[str, Any]:

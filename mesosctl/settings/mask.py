@@ -67,15 +67,17 @@ def hide_keys(text: str) -> str:
     if PRIVATE not in text and "@@" not in text:
         return text
 
-    keys = _Keys(diff=re.search(r"^@@ ", text, re.MULTILINE) is not None)
+    tracker = _Keys(diff=re.search(r"^@@ ", text, re.MULTILINE) is not None)
     shown: list[str] = []
     for line in text.split("\n"):
-        hidden, unbegun = keys.line(line)
-        if unbegun:
+        masked_line, lacks_begin = tracker.line(line)
+        if lacks_begin:
             _hide_above(shown)
-        shown.append(hidden)
+        shown.append(masked_line)
 
-    return "\n".join(line for line, next_ in zip(shown, [*shown[1:], ""], strict=True) if not _repeats(line, next_))
+    return "\n".join(
+        line for line, next_line in zip(shown, [*shown[1:], ""], strict=True) if not _repeats(line, next_line)
+    )
 
 
 def _hide_above(lines: list[str]) -> None:
@@ -83,14 +85,14 @@ def _hide_above(lines: list[str]) -> None:
 
     This is for a key whose END line follows, but whose BEGIN line is not in the text.
     """
-    passed: set[str] = set()
+    seen_signs: set[str] = set()
     for index in range(len(lines) - 1, -1, -1):
         sign = lines[index][:1]
         # The last line of a key's body is often short. A diff has two such lines, the removed one and the added one.
-        last = not passed or (sign in ("-", "+") and sign not in passed)
-        if not (TAIL if last else BODY).fullmatch(lines[index]):
+        may_be_short = not seen_signs or (sign in ("-", "+") and sign not in seen_signs)
+        if not (TAIL if may_be_short else BODY).fullmatch(lines[index]):
             break
-        passed.add(sign)
+        seen_signs.add(sign)
         lines[index] = _hidden(lines[index])
 
 
@@ -133,20 +135,20 @@ class _Keys:
         if not markers:
             return self._between(line), False
 
-        unbegun, shown, at = False, "", 0
+        lacks_begin, shown, position = False, "", 0
         for marker in markers:
             # A key on a single line, as in JSON, has its body between the markers. If it is cut off, one marker is
             # missing.
-            shown += self._within(line[at : marker.start()], ends=marker[1] == "END" and PRIVATE in marker[2])
+            shown += self._within(line[position : marker.start()], ends=marker[1] == "END" and PRIVATE in marker[2])
             shown += marker[0]
-            at = marker.end()
+            position = marker.end()
             if marker[1] == "END" and not self._inside:
-                unbegun = PRIVATE in marker[2] and not line[: marker.start()].strip("-+ \t>")
+                lacks_begin = PRIVATE in marker[2] and not line[: marker.start()].strip("-+ \t>")
             self._inside = marker[2] if marker[1] == "BEGIN" else ""
 
         self._signed = self._diff or markers[0].start() > 0
         self._others, self._lone = 0, False
-        return shown + self._within(line[at:], ends=False), unbegun
+        return shown + self._within(line[position:], ends=False), lacks_begin
 
     def _within(self, part: str, *, ends: bool) -> str:
         """Mask the text before, between or after the markers of a line.

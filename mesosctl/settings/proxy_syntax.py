@@ -79,11 +79,11 @@ def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) 
         if address.username is None:
             continue
 
-        place = (*path, name)
-        if _is_new(values, "username", address.username, place, reader):
+        key_path = (*path, name)
+        if _is_new(values, "username", address.username, key_path, reader):
             values["username"] = address.username
-        if address.password is not None and _is_new(values, "password", address.password, place, reader):
-            values["password"] = read_literal_secret(address.password, address.mark, place, reader, _SEPARATE_LOGIN)
+        if address.password is not None and _is_new(values, "password", address.password, key_path, reader):
+            values["password"] = read_literal_secret(address.password, address.mark, key_path, reader, _SEPARATE_LOGIN)
 
     if "password" in values and "username" not in values:
         reader.complain((*path, "password"), "a proxy password without a username", involved=((*path, "username"),))
@@ -93,9 +93,9 @@ def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) 
 
 def _is_new(values: dict[str, Any], key: str, value: str, place: KeyPath, reader: SettingsReader) -> bool:
     """Whether `values` has no `key` yet. If it has one that differs from `value`, this also reports an error."""
-    known = values.get(key)
-    if isinstance(known, Secret):
-        known = known.value
-    if known is not None and known != value:
+    existing = values.get(key)
+    if isinstance(existing, Secret):
+        existing = existing.value
+    if existing is not None and existing != value:
         reader.complain(place, f"a second, different proxy {key}", expected="one for all proxies")
-    return known is None
+    return existing is None

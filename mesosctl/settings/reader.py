@@ -149,6 +149,9 @@ class SettingsReader:
 
         Nothing is reported if that value, or one at the paths in `involved`, was already reported as invalid.
         """
-        if any(other[:length] in self._broken for other in (path, *involved) for length in range(len(other) + 1)):
-            return
+        for key_path in (path, *involved):
+            # An invalid section also makes all keys in it invalid.
+            if any(key_path[:length] in self._broken for length in range(len(key_path) + 1)):
+                return
+
         self.findings[UnplacedProblem(severity, self.where(path), message, expected, suggestion)] = None
