@@ -1,4 +1,9 @@
-"""Gets Marathon's verdict on a change, and turns it into the error that stops a command. It decides nothing itself."""
+"""Asks Marathon for a dry run of a change to apps or jobs, and turns the result into the error that stops a command.
+
+The result is a `Verdict`. It lists refusals, probable mistakes that the user can override with `--accept CODE`, and
+warnings. The rules live in Marathon and in `shared.marathon_model`, not here. If a Marathon has no dry run (Apache's,
+and ours before 0.4), the same checks are run locally as far as possible.
+"""
 
 from __future__ import annotations
 
@@ -26,15 +31,16 @@ from mesosctl.shared.marathon_model.answers.verdict import Change, Code, Finding
 BUNDLED = "mesosctl"
 """The `buildref` of the Marathon that mesosctl ships."""
 _LOST = (Code.UNKNOWN_FIELD, Code.DROPPED_FIELD)
+"""The codes of findings about fields that Marathon ignores or drops."""
 
 
 def ask(connection: ClusterConnection, change: Change) -> Verdict:
-    """What Marathon would do with a change. One that cannot say gets the checks that can be made here."""
+    """Return Marathon's verdict on a change, or one from local checks if this Marathon has no dry run."""
     return connection.marathon.verdict(change) or _without_the_server(connection, change)
 
 
 def change_of(definitions: Sequence[Spec], *, force: bool, partial: bool = False) -> Change:
-    """The change that creates or replaces these apps and pods."""
+    """Return the change that creates or replaces these apps and pods."""
     apps = tuple(spec for spec in definitions if not specs.is_pod(spec))
     return Change(apps=apps, pods=tuple(filter(specs.is_pod, definitions)), partial=partial, force=force)
 
@@ -42,14 +48,17 @@ def change_of(definitions: Sequence[Spec], *, force: bool, partial: bool = False
 def refusal(
     verdict: Verdict, accepted: Collection[str] = (), sources: Mapping[str, str] | None = None, *, command: str
 ) -> MesosctlError | None:
-    """The error that ends a command with this verdict, if any.
+    """Return the error with which this verdict ends a command, or None if the command may go on.
 
-    `sources` has the file of each id, and `command` is the one whose `--accept` lets a probable mistake pass.
+    `accepted` has the codes of the mistakes that the user accepts. `sources` maps each id to the file that defines it.
+    `command` is the command for which the message suggests `--accept`.
     """
     mistakes = verdict.unaccepted(tuple(accepted))
     has_misspelt_field = any(mistake.code == Code.UNKNOWN_FIELD for mistake in mistakes)
-    if verdict.refusals and not has_misspelt_field:  # such a field is often the reason for a refusal
+    # An unknown field is often the reason for a refusal, so it is reported instead.
+    if verdict.refusals and not has_misspelt_field:
         return _refused(verdict.refusals, sources or {})
+
     if not mistakes:
         return None
     error = SafetyRefusal([_acceptable(mistake, sources or {}) for mistake in mistakes], command)
@@ -59,24 +68,34 @@ def refusal(
 
 
 def known_unserved(verdict: Verdict) -> frozenset[str]:
-    """The apps whose labels ask for something that will not be served, as the user has accepted now or before."""
+    """Return the apps whose labels ask for something that will not be served, which the user has accepted now or
+    earlier.
+    """
     findings = (*verdict.mistakes, *verdict.warnings)
     return frozenset(finding.id for finding in findings if finding.code in (Code.NOT_SERVED, Code.UNKNOWN_LABEL))
 
 
 def lost_fields(verdict: Verdict, accepted: Collection[str]) -> tuple[Finding, ...]:
-    """The fields that an unchanged definition asks for in vain. They pass, but its app does not do what it says."""
+    """Return the warnings about fields that Marathon ignores or drops in an unchanged definition.
+
+    They do not stop the command, but the app does not do what its file says. Accepted codes are left out.
+    """
     return tuple(finding for finding in verdict.warnings if finding.code in _LOST and finding.code not in accepted)
 
 
 def data_risks(verdict: Verdict) -> tuple[Finding, ...]:
-    """The findings by which clients may miss their data. The result repeats them, since few read the top of a log."""
+    """Return the findings that may leave an app's clients without their data.
+
+    The command repeats them in its result, because few people read the top of a log.
+    """
     codes = (Code.UNPINNED_HOST_PATH, Code.EMPTY_VOLUME, Code.SPLIT_DATA)
     return tuple(finding for finding in (*verdict.mistakes, *verdict.warnings) if finding.code in codes)
 
 
 def with_lost_fields_of(definitions: Sequence[Spec], verdict: Verdict) -> Verdict:
-    """The verdict, with a warning for each lost field of definitions that Marathon was not asked about."""
+    """Return the verdict plus a warning for each ignored or dropped field in definitions that Marathon has not
+    checked.
+    """
     if not definitions:
         return verdict
     from mesosctl.shared.marathon_model.preview import preview
@@ -87,7 +106,10 @@ def with_lost_fields_of(definitions: Sequence[Spec], verdict: Verdict) -> Verdic
 
 
 def _refused(refusals: Sequence[Finding], sources: Mapping[str, str]) -> MesosctlError:
-    """A wrong definition comes first, because waiting for a deployment would not help it."""
+    """Return the error for Marathon's refusals.
+
+    An invalid definition is reported before a lock, because waiting for the other deployment would not fix it.
+    """
     wrong = [finding for finding in refusals if finding.status != HTTPStatus.CONFLICT]
     if wrong:
         return InvalidDefinition("\n".join(_lines(wrong, sources)), fix="nothing was changed")
@@ -98,9 +120,11 @@ def _refused(refusals: Sequence[Finding], sources: Mapping[str, str]) -> Mesosct
 
 
 def _lines(refusals: Sequence[Finding], sources: Mapping[str, str]) -> Iterator[str]:
+    """Yield the lines of an error message: a headline for each id, followed by its findings."""
     by_id: dict[str, list[Finding]] = defaultdict(list)
     for finding in refusals:
         by_id[finding.id].append(finding)
+
     for id, findings in by_id.items():
         if all(finding.code == Code.FORBIDDEN for finding in findings):
             headline = "this login may not make this change:"
@@ -114,27 +138,31 @@ def _lines(refusals: Sequence[Finding], sources: Mapping[str, str]) -> Iterator[
 
 
 def finding_text(finding: Finding) -> str:
-    """The field and what is wrong with it."""
+    """Return a finding's field and what is wrong with it, as one line."""
     return finding.message if finding.field in ("", "/") else f"{finding.field}: {finding.message}"
 
 
 def _acceptable(mistake: Finding, sources: Mapping[str, str]) -> Problem:
+    """Return a probable mistake as a `Problem` that `--accept` can override."""
     text = ": ".join(filter(None, (sources.get(mistake.id), mistake.id, finding_text(mistake))))
     apps = (mistake.id,) if mistake.id else ()
     return Problem(mistake.code, (), text, mistake.fix or "correct it", apps=apps, may_be_accepted=True)
 
 
 def _without_the_server(connection: ClusterConnection, change: Change) -> Verdict:
+    """Return a verdict for a Marathon that has no dry run, from its stored definitions, settings and deployments."""
     from mesosctl.shared.marathon_model.preview import preview
 
     marathon = connection.marathon
     setup = _setup(marathon)
     verdict = preview(change, marathon.definitions(), setup, services_before_verdicts(marathon, connection.cluster))
     changed = {effect.id for effect in verdict.consequences if effect.action != "none"}
+
     refusals = list(verdict.refusals)
     for definition in (*change.apps, *change.pods) if setup else ():
         if definition["id"] in changed:
             refusals += _refusals_of_our_earlier_release(marathon, definition)
+
     locking = tuple(deployment.id for deployment in in_progress(marathon, changed)) if changed else ()
     if locking and not change.force:
         refusals.append(Finding(Code.LOCKED, "", "/", "is locked", status=HTTPStatus.CONFLICT, deployments=locking))
@@ -142,19 +170,26 @@ def _without_the_server(connection: ClusterConnection, change: Change) -> Verdic
 
 
 def _setup(marathon: MarathonClient) -> Setup | None:
-    """What decides which definitions a Marathon takes. Only the one that mesosctl ships has rules known here."""
+    """Return the settings that decide which definitions a Marathon accepts.
+
+    Return None unless it is the Marathon that mesosctl ships, because only its rules are known here.
+    """
     info = marathon.settings()
     if info.buildref != BUNDLED:
         return None
     if info.setup is not None:
         return msgspec.convert(info.setup, Setup)
-    # The first release tells less, so assume the best.
+    # The first release reports fewer settings, so assume the most permissive ones.
     return Setup("default", info.config.features, info.config.mesos_role or "*", apache_mesos=True)
 
 
 def _refusals_of_our_earlier_release(marathon: MarathonClient, definition: Spec) -> list[Finding]:
+    """Return refusals for secrets and resource limits in a definition that an earlier release of our Marathon cannot
+    provide.
+    """
     violations: list[Violation] = []
-    with suppress(ModelError):  # then `preview` has refused it, or it is only a part of a definition
+    # If parsing fails, either `preview` has refused the definition already, or it is only a partial one.
+    with suppress(ModelError):
         spec: RunSpec = parse_pod(definition) if specs.is_pod(definition) else parse_app(definition)
         if spec.secrets:
             violations += unavailable(marathon, spec)
@@ -163,5 +198,6 @@ def _refusals_of_our_earlier_release(marathon: MarathonClient, definition: Spec)
             violations.append(
                 Violation("/resourceLimits", "this Marathon would ignore them; run mesosctl upgrade first")
             )
+
     status = HTTPStatus.UNPROCESSABLE_ENTITY
     return [Finding(Code.INVALID, definition["id"], wrong.path, wrong.message, status=status) for wrong in violations]

@@ -1,4 +1,7 @@
-"""A request to the master or Marathon as a user gives it: who gets it, its headers, and whether it changes anything."""
+"""Builds a raw HTTP request to the Mesos master or Marathon from the path, method and headers that a user gives.
+
+It also decides which of the two servers gets the request, and whether the request may change the cluster.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +24,8 @@ _JSON = "application/json"
 
 @frozen()
 class ApiCall:
+    """An HTTP request to the master or to Marathon."""
+
     method: str
     target: str
     """The path with its query."""
@@ -33,17 +38,19 @@ class ApiCall:
 
     @property
     def server(self) -> str:
-        """`marathon` or `master`."""
+        """The server that the path belongs to: `marathon` or `master`."""
         return "marathon" if _MARATHON_PATH.match(self.path) else "master"
 
     @property
     def reaches_agent(self) -> bool:
-        """Whether a master would pass it on to an agent."""
+        """Whether a master would forward the request to an agent."""
         return bool(re.search(r"/page/agents/[^/]+/", self.path))
 
     @property
     def changes(self) -> bool:
-        """Whether it may change the cluster. A call to `/api/v1` whose type cannot be read counts as a change."""
+        """Whether the request may change the cluster. A call to `/api/v1` whose type cannot be read counts as a
+        change.
+        """
         if self.method in ("GET", "HEAD", "OPTIONS"):
             return self.path.endswith("/logging/toggle")
         with suppress(ValueError, LookupError, TypeError):
@@ -53,7 +60,10 @@ class ApiCall:
 
 
 def api_call(path: str, method: str | None, body: bytes | None, headers: Sequence[str]) -> ApiCall:
-    """Build the request from what the user gave. `headers` are `NAME: VALUE`. Raises UsageError."""
+    """Build a request from the user's arguments, or raise UsageError.
+
+    Each of `headers` has the form `NAME: VALUE`. They override the defaults for Accept and Content-Type.
+    """
     if re.match(r"(\w+:)?//", path):
         raise UsageError(
             "PATH must not name a server", fix="give a path such as /v2/apps; --marathon selects a cluster"
@@ -62,11 +72,13 @@ def api_call(path: str, method: str | None, body: bytes | None, headers: Sequenc
     if not _HTTP_TOKEN.fullmatch(method):
         raise UsageError(f"{method} is not an HTTP method", fix="give one such as GET, POST, PUT or DELETE")
     target = quote("/" + path.removeprefix("/"), safe="/?&=%:@!$'()*+,;[]", errors="surrogateescape")
+
     is_event_stream = target.partition("?")[0].rstrip("/") == "/v2/events"
     fields = {"Accept": "text/event-stream" if is_event_stream else f"{_JSON}, */*;q=0.5"}
     if body is not None:
         is_form = re.match(rb"[\w.-]+=", body)
         fields["Content-Type"] = "application/x-www-form-urlencoded" if is_form else _JSON
+
     for header in headers:
         name, colon, value = header.partition(":")
         if not colon or not _HTTP_TOKEN.fullmatch(name) or not (value.isascii() and value.isprintable()):
@@ -76,7 +88,11 @@ def api_call(path: str, method: str | None, body: bytes | None, headers: Sequenc
 
 
 def server_for(connection: ClusterConnection, call: ApiCall, to: str | None) -> HttpServer:
-    """The leading master or a Marathon. `to` chooses; without it, the call's path does. Raises MesosctlError."""
+    """Return the server for a request: a responding Marathon, or the leading master.
+
+    `to` selects one of them, and otherwise the request's path does. Raise MesosctlError if the server cannot be
+    reached, or would leak the user's password to an agent.
+    """
     if (to or call.server) == "marathon":
         return connection.marathon.responding()
     if call.reaches_agent and connection.master_forwards_password():

@@ -1,4 +1,8 @@
-"""`app apply`: makes Marathon's apps, pods, groups and jobs match files."""
+"""Implements `mesosctl app apply`, which makes Marathon's apps, pods, groups and jobs match the user's files.
+
+It deploys the changed apps and pods as one "release", which is rolled back if it fails. Then it stores the jobs. With
+`--prune`, it finally destroys the apps and pods in the given groups that the files no longer define.
+"""
 
 from __future__ import annotations
 
@@ -30,39 +34,46 @@ from mesosctl.support.frozen import frozen
 class ApplyPlan(ReleasePlan):
     pruned_groups: tuple[str, ...] = ()
     jobs: JobsPlan | None = None
-    """If the files have any. They are stored once the release works, because they often need its apps."""
+    """The plan for the jobs, if the files define any. They are stored after the release works, since they often need
+    its apps.
+    """
 
 
 def definitions_to_apply(files: Sequence[str]) -> tuple[list[Definition], list[Definition]]:
-    """The apps, pods and groups in files and folders, and the jobs. Raises UsageError."""
+    """Read files and folders, and return two lists: the apps, pods and groups, and the jobs. May raise UsageError."""
     others, jobs = split_jobs(definition for file in files_in(files) for definition in read(file))
     return list(map(with_own_id, others)), jobs
 
 
 @dataclass(frozen=True, kw_only=True)
 class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
+    """The operation behind `app apply`."""
+
     definitions: Sequence[Definition]
     jobs: Sequence[Definition] = ()
     options: WaitOptions
     rolls_back: bool = True
     prunes: bool = False
     pruned_groups: Sequence[str] = ()
-    """Instead of those that the files define."""
+    """The groups to prune. If it is empty, `--prune` applies to the groups that the files define."""
     force: bool = False
     accepted: Sequence[str] = ()
 
     def plan(self, connection: ClusterConnection) -> ApplyPlan:
+        """Compare the files with Marathon's definitions, and return what to create, update and destroy."""
         scope = self._prune_scope()
         tree = DesiredTree(connection.marathon, self.definitions)
         desired = [
             _replacement(tree.present[id].body, member) if id in tree.present else creation(member)
             for id, member in tree.specs.items()
         ]
+
         pruned = [
             SpecChange(id=id, kind=ChangeKind.DESTROY, before=member.body)
             for id, member in sorted(tree.present.items())
             if not member.is_group and id not in tree.specs and any(is_below(id, group) for group in scope)
         ]
+
         plan = ApplyPlan(changes=(*desired, *pruned), groups=tuple(tree.group_changes()), pruned_groups=tuple(scope))
         plan = completed(
             plan, tree, connection, command="app apply", force=self.force, accepted=self.accepted, judged=desired
@@ -72,9 +83,11 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
             plan = replace(
                 plan, warnings=(*plan.warnings, "with --no-wait, dependencies that involve pods are ignored")
             )
+
         if self.jobs and not plan.refusal:
             jobs = self._jobs_operation().plan(connection)
             plan = replace(plan, jobs=jobs, pending=plan.pending or jobs.pending, refusal=jobs.refusal)
+
         if not pruned or plan.refusal:
             return plan
         doomed = [specs.current(connection.marathon, change.id) for change in pruned]
@@ -82,12 +95,14 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         return replace(plan, question=question, losses=losses_of(connection, doomed))
 
     def apply(self, plan: ApplyPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
+        """Deploy the release, store the jobs, and then destroy what is pruned."""
         release = AppsRelease(
             plan, connection, emit, self.options, title="apply", force=self.force, rolls_back=self.rolls_back
         )
         release.deploy()
         if self.options.wait:
             release.await_unchanged(Reached.READY)
+
         if plan.jobs:
             self._jobs_operation().apply(plan.jobs, connection, emit)
         for change in plan.of_kind(ChangeKind.DESTROY):
@@ -100,9 +115,11 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         return ApplyJobs(definitions=self.jobs, accepted=self.accepted, command="app apply")
 
     def _prune_scope(self) -> list[str]:
-        """The groups in which to destroy: those that are named, or else those that the files define.
+        """Return the groups in which `--prune` may destroy apps: those given with `--group`, or else those in the
+        files.
 
-        Raises UsageError if there is none, or if the files have nothing in one: they are probably the wrong files.
+        Raise UsageError if there is no such group, or if the files define nothing in one of them. The user has then
+        probably given the wrong files.
         """
         if self.pruned_groups and not self.prunes:
             raise UsageError("--group sets the scope of --prune", fix="add --prune")
@@ -112,10 +129,12 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
             raise UsageError(
                 "--prune and --no-wait cannot be combined: apps are destroyed only after the release works"
             )
+
         defined = [definition.id for definition in self.definitions if definition.is_group and definition.id != "/"]
         scope = list(dict.fromkeys(absolute(group) for group in self.pruned_groups or defined))
         if not scope:
             raise UsageError("--prune needs a scope, but the files define no group", fix="add --group GROUP")
+
         ids = [member.id for definition in self.definitions for member in definition.members]
         for group in scope:
             if group not in defined and not any(is_below(id, group) for id in ids):
@@ -127,23 +146,31 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
 
 
 def _replacement(before: Spec, member: Definition) -> SpecChange:
+    """Return the change from an app's or a pod's stored definition to the one in its file: an update, a scaling, or
+    none.
+    """
     written = specs.replacement(before, member.body)
     after = with_volumes_of_rollbacks(written, before)
-    # Our own labels are nothing that the user has changed.
+    # The labels that mesosctl itself adds do not count as a change by the user.
     change = compared(_as_written(before), _as_written(after), whole=True)
+
     kind = change.kind
     if kind is ChangeKind.UPDATE:
         rescaled = specs.with_instances(change.after, specs.instances_of(before))
         kind = kind if differences(rescaled, change.before, whole=True) else ChangeKind.SCALE
-    elif specs.is_suspended_by_rollback(before):  # the file asks for no instances, so the mark has to go
+    # The file asks for no instances, so the label with which a rollback has suspended the app must be removed.
+    elif specs.is_suspended_by_rollback(before):
         kind = ChangeKind.SCALE
-    if kind is not ChangeKind.UPDATE and "labels" in written:  # a change of our own labels alone would restart it
+
+    # A change of only mesosctl's own labels would restart the app, so it is left out.
+    if kind is not ChangeKind.UPDATE and "labels" in written:
         after = {**after, "labels": written["labels"]}
     asks_for_none = specs.stated_instances(member.body) == 0
     return replace(change, kind=kind, before=before, after=after, asks_for_none=asks_for_none)
 
 
 def _kept_volumes(tree: DesiredTree) -> Iterator[str]:
+    """Yield warnings about volumes that an app keeps although its file lacks them, or gives them a smaller size."""
     for id, member in tree.specs.items():
         if id in tree.present:
             yield from describe_beyond_file(member.body, tree.present[id].body)

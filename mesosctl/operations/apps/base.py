@@ -1,7 +1,7 @@
-"""The interface of an operation on Marathon: a release, a rollback, a change of a job or a secret.
+"""Defines the interface of an operation on Marathon, such as a release, a rollback, or a change of a job or a secret.
 
-It needs only a login: no inventory, SSH or lock on the hosts. It prints nothing and asks nothing. Its plan, its events
-and its outcome are data, which `cli.perform` renders.
+Such an operation needs only credentials for Marathon, and no inventory, SSH access or lock on the hosts. It neither
+prints nor asks anything. Its plan, its events and its outcome are data, which `cli.perform` shows to the user.
 """
 
 from __future__ import annotations
@@ -20,11 +20,13 @@ class MarathonPlan:
     """What an operation will do. Operations add fields of their own, with `@frozen(kw_only=True)`."""
 
     pending: bool = True
-    """False if it would change nothing. It is applied all the same, because it may have to wait for something."""
+    """False if the operation would change nothing. It is applied anyway, because it may have to wait for something."""
     question: str = ""
     """What the user has to confirm; "" if the operation needs no confirmation."""
     refusal: MesosctlError | None = None
-    """Why it must not be applied, if the plan is worth seeing anyway. Ends a dry run and a real run alike."""
+    """The error that forbids the operation, for a plan that is still worth showing. It ends a dry run and a real run
+    alike.
+    """
 
 
 P = TypeVar("P", bound=MarathonPlan)
@@ -33,12 +35,15 @@ R = TypeVar("R")
 
 
 class MarathonOperation(ABC, Generic[P, E, R]):
-    """One command's change, with the types of its plan, its events and its outcome."""
+    """One command's change. `P`, `E` and `R` are the types of its plan, its events and its outcome."""
 
     @abstractmethod
     def plan(self, connection: ClusterConnection) -> P:
-        """Find out what has to be done, and change nothing. A dry run ends here. Raises MesosctlError."""
+        """Work out what has to be done, without changing anything. A dry run ends here. May raise MesosctlError."""
 
     @abstractmethod
     def apply(self, plan: P, connection: ClusterConnection, emit: Callable[[E], None]) -> R:
-        """Carry out the plan, and `emit` what happens. Raises MesosctlError: the events say how far it came."""
+        """Carry out the plan, and report progress through `emit`.
+
+        If it raises MesosctlError, the events show how far it got.
+        """

@@ -1,4 +1,6 @@
-"""`app destroy`: stops the instances of apps, pods or groups, and deletes their definitions."""
+"""Implements `mesosctl app destroy`, which stops the instances of apps, pods or groups, and deletes their
+definitions.
+"""
 
 from __future__ import annotations
 
@@ -20,11 +22,11 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class DestroyTarget:
-    """An app, a pod or a group that was named."""
+    """An app, a pod or a group that the user has asked to destroy."""
 
     id: str
     contents: tuple[Spec, ...]
-    """The app or pod itself, or all those in the group."""
+    """The definition of the app or pod itself, or those of all apps and pods in the group."""
 
 
 @frozen(kw_only=True)
@@ -35,12 +37,15 @@ class DestroyPlan(AppsPlan):
 
 @dataclass(frozen=True, kw_only=True)
 class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
+    """The operation behind `app destroy`. `names` are the ids of groups if `are_groups`, and else of apps and pods."""
+
     names: Sequence[str]
     are_groups: bool = False
     options: WaitOptions
     force: bool = False
 
     def plan(self, connection: ClusterConnection) -> DestroyPlan:
+        """Look up what would be destroyed and which volumes would be lost, and have Marathon check the removal."""
         ids = tuple(dict.fromkeys(map(absolute, self.names)))
         targets = tuple(DestroyTarget(id=id, contents=self._contents(connection, id)) for id in ids)
         doomed = {spec["id"]: spec for target in targets for spec in target.contents}
@@ -52,10 +57,12 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
             losses=losses_of(connection, doomed.values(), groups),
             question=f"Destroy {', '.join(doomed or ids)}?",
         )
+
         force = self.force or never_started(connection.marathon, doomed, among=doomed)
         return admitted(plan, connection, Change(removals=ids, force=force), command="app destroy")
 
     def apply(self, plan: DestroyPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
+        """Destroy the targets one after another, and follow each deployment."""
         marathon, tracker = connection.marathon, DeploymentTracker(connection, emit, self.options)
         doomed = [change.id for change in plan.changes]
         for target in plan.targets:

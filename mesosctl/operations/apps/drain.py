@@ -1,8 +1,11 @@
-"""Moves the apps and pods of an agent to other agents, so that its host can be stopped.
+"""Drains a Mesos agent: moves its apps and pods to other agents, so that its host can be stopped.
 
-Replacements start first: no new tasks are offered to the agent, each app gets as many more instances as it has there,
-and once these are ready, the old ones are killed and the app is scaled back. What cannot move is killed at the end,
-when the master drains the agent.
+Replacements start before anything is killed. First the agent stops getting new tasks. Then each app is scaled up by the
+number of instances that it has there. Once the new ones are ready, the old ones are killed and the app is scaled back.
+Whatever cannot move is killed at the end, when the master drains the agent.
+
+The original instance counts are saved in a file on the control machine, so that an interrupted drain can be resumed or
+undone.
 """
 
 from __future__ import annotations
@@ -31,12 +34,14 @@ from mesosctl.support.text import plural
 from mesosctl.transport import TransportError
 
 Workloads = Mapping[str, AppState]
+"""The state of all apps and pods, by id."""
 
 
 class Drain:
-    """The drain of one host. Each step can be repeated, so it continues after an interruption.
+    """The drain of one host. Each step can be repeated, so an interrupted drain can be run again.
 
-    `marathon` is None in a cluster without one. `timeout` is in seconds, for each thing that it waits for.
+    `marathon` is None in a cluster without Marathon. `timeout` is in seconds, and applies to each wait separately.
+    Unless `waits_for_room` is set, tasks for which no other agent has room are killed.
     """
 
     def __init__(
@@ -64,26 +69,29 @@ class Drain:
         return self._counts_file.exists()
 
     def workloads(self) -> Workloads:
-        """All apps and pods of the cluster."""
+        """Return all apps and pods of the cluster."""
         return self._read()
 
     def plan(self, successor: str = "") -> Moves:
-        """What a drain would do now, or once a host named `successor` has joined with the same settings."""
+        """Return what a drain would do now, or after a host named `successor` has joined with the same settings."""
         return self._plan(self._read(), successor)
 
     def run(self, confirmed: Moves, tell: Callable[[str], None]) -> None:
-        """Return once the agent has no tasks. Kills nothing without a replacement but what `confirmed` lists.
+        """Drain the agent, and return once it has no tasks. `tell` is called with progress messages.
 
-        Raises MesosctlError if it cannot continue. The apps then keep running.
+        A task is killed without a replacement only if `confirmed`, the plan that the operator has seen, lists that. If
+        the drain cannot continue, it raises MesosctlError, and the apps keep running.
         """
         self._refuse_concurrent(confirmed)
         self._wait_for_deployments(confirmed.agent, tell)
         self.deactivate()
         tell(f"{self._host.name} no longer accepts new tasks")
+
         # Tasks may have come and gone while the operator was reading the plan.
         current = self._read()
         plan = self._plan(current)
         plan.check_against(confirmed, self._host.name, f"to see the new plan, {self._again}")
+
         if self._marathon:
             with self._explaining_locks(f"wait for that deployment, then {self._again}"):
                 self._move(self._marathon, plan, current, tell)
@@ -92,7 +100,7 @@ class Drain:
             self._finish(plan.agent)
 
     def deactivate(self) -> None:
-        """Let the agent get no new tasks."""
+        """Stop the agent from getting new tasks."""
         if not (agent := self._master.agent(self._host)).deactivated:
             self._master.deactivate(agent)
 
@@ -112,6 +120,7 @@ class Drain:
         agent, agents = self._master.agent(self._host), self._master.agents()
         if successor and not any(listed.hostname == successor for listed in agents):
             agents.append(drain_plan.successor_of(agent, successor))
+
         own = self._marathon.framework_id() if self._marathon else None
         others = tuple(name for id, name in self._master.frameworks(agent).items() if id != own)
         original = self._original_counts(current)
@@ -121,7 +130,10 @@ class Drain:
         return Moves(agent, moves, others, self._runs(agent))
 
     def _silent(self, agents: Sequence[Agent]) -> list[str]:
-        """The other hosts whose agents are down. The master reports a drained agent as inactive too."""
+        """Return the inventory's other agent hosts whose agents are down.
+
+        A deactivated agent does not count, because the master reports a drained agent as inactive too.
+        """
         responding = [agent for agent in agents if agent.connected or agent.deactivated]
         others = (host for host in self._cluster.with_role(Role.AGENT) if host.name != self._host.name)
         return [host.name for host in others if not any(is_of(agent, host) for agent in responding)]
@@ -130,7 +142,10 @@ class Drain:
         return runs_by_host(self._marathon).get(agent.hostname, ()) if self._marathon else ()
 
     def _refuse_concurrent(self, plan: Moves) -> None:
-        """A second drain would mistake an app's temporary instance count for the original one."""
+        """Raise RefusedError if another unfinished drain has scaled up one of this plan's apps.
+
+        This drain would mistake that app's temporary instance count for the original one.
+        """
         apps = {move.app for move in plan.moves}
         for other in self._cluster.hosts:
             shared = _saved_counts(self._state.drain(other.name)).keys() & apps
@@ -141,7 +156,10 @@ class Drain:
                 )
 
     def _wait_for_deployments(self, agent: Agent, tell: Callable[[str], None]) -> None:
-        """Scaling an app would cancel its deployment, and that may still need this agent."""
+        """Wait until no app on the agent is being deployed, except for those that this drain has scaled up.
+
+        Scaling an app would cancel its deployment, and that deployment may still need this agent.
+        """
 
         def deploying(current: Workloads) -> list[str]:
             scaled_up = self._original_counts(current)
@@ -154,16 +172,22 @@ class Drain:
                 raise DeploymentError(f"{', '.join(ids)} is still being deployed after {self._timeout:g} s", fix=fix)
 
     def _move(self, marathon: MarathonClient, plan: Moves, current: Workloads, tell: Callable[[str], None]) -> None:
+        """Scale the apps up, kill their old tasks once the replacements are ready, and scale them back."""
         moving = [move for move in plan.moves if move.replaced]
         original = self._original_counts(current) | {move.app: move.instances for move in moving}
         targets = {move.app: move.instances + len(move.replaced) for move in moving}
         counts = {id: (instances, max(current[id].wanted, targets.get(id, 0))) for id, instances in original.items()}
+
+        # Save the counts before anything is scaled, so that an interrupted drain can restore them.
         with state_folder(self._state):
-            self._refuse_concurrent(plan)  # two drains may have begun at the same moment
+            # Check again, because two drains may have begun at the same moment.
+            self._refuse_concurrent(plan)
             write_private(self._counts_file, json.dumps(counts))
+
         for id, instances in targets.items():
             if current[id].wanted != instances:
                 workloads.scale(marathon, current[id], instances)
+
         for move in moving:
             self._replace(marathon, plan.agent, move)
             tell(f"{move.app}: moved {plural(len(move.replaced), 'instance')}")
@@ -178,6 +202,7 @@ class Drain:
                 f"{move.app} has no replacement after {self._timeout:g} s: {why}",
                 fix=f"make room on other agents or repair the app, then {self._again}",
             )
+
         left = current[move.app].on(agent) if move.app in self._original_counts(current) else []
         if old := [instance.task for instance in left if instance.task in move.replaced]:
             workloads.retire(marathon, current[move.app], old)
@@ -189,7 +214,9 @@ class Drain:
         self._counts_file.unlink(missing_ok=True)
 
     def _wait_for_jobs(self, agent: Agent, tell: Callable[[str], None]) -> None:
-        """The run of a job cannot move, so it gets time to end. It does not block the drain beyond the timeout."""
+        """Give the job runs on the agent time to finish, because they cannot move. After the timeout, the drain goes
+        on.
+        """
         if runs := self._runs(agent):
             tell(f"waiting up to {self._timeout:g} s for {', '.join(map(str, runs))}")
             if self._until(lambda _: not self._runs(agent)) is None:
@@ -210,12 +237,14 @@ class Drain:
             raise MesosctlError(f"{self._host.name} still has tasks after {self._timeout:g} s", fix=fix)
 
     def _original_counts(self, current: Workloads) -> dict[str, int]:
-        """The original instance counts of apps that a drain has scaled up, unless somebody has scaled them since."""
+        """Return the original instance count of each app that this drain has scaled up, unless someone has scaled it
+        since.
+        """
         counts = _saved_counts(self._counts_file).items()
         return {id: count for id, (count, most) in counts if id in current and count < current[id].wanted <= most}
 
     def _until(self, holds: Callable[[Workloads], bool]) -> Workloads | None:
-        """The apps and pods as soon as something holds for them, or None after the timeout."""
+        """Poll the apps and pods until `condition` is true for them, and return them. Return None after the timeout."""
         current: Workloads = {}
 
         def holds_now() -> bool:
@@ -228,6 +257,7 @@ class Drain:
 
     @contextmanager
     def _explaining_locks(self, fix: str) -> Iterator[None]:
+        """Turn Marathon's refusal to scale an app that is being deployed into a DeploymentError with this advice."""
         try:
             yield
         except Locked as error:
@@ -235,17 +265,20 @@ class Drain:
 
 
 def _saved_counts(path: Path) -> dict[str, tuple[int, int]]:
-    """For each app that a drain has scaled up: its original instance count, and the temporary one."""
+    """Return, for each app that a drain has scaled up, its original instance count and the temporary one."""
     try:
         counts = json.loads(path.read_text(encoding="utf-8"))
     except (OSError, ValueError):
         return {}
-    # A file with only the original count is valid too. A drain at most doubles it.
+    # An entry with only the original count is valid too. A drain at most doubles that count.
     return {id: (saved[0], saved[1]) if isinstance(saved, list) else (saved, 2 * saved) for id, saved in counts.items()}
 
 
 def _is_replaced(agent: Agent, move: Move, current: Workloads) -> bool:
-    """Tasks on the agent do not count: they may be unhealthy, and the reason for the drain."""
+    """Return whether enough instances of an app are ready on other agents.
+
+    Tasks on the drained agent do not count, because they may be unhealthy, and may be the reason for the drain.
+    """
     if (workload := current.get(move.app)) is None:
         return True
     return sum(instance.ready for instance in workload.outside(agent)) >= min(move.elsewhere, workload.wanted)

@@ -1,4 +1,8 @@
-"""The plan of a drain: which instances of an agent can be replaced elsewhere first, and why the others cannot."""
+"""Plans the drain of a Mesos agent: which instances can be replaced on other agents first, and why the others cannot.
+
+It simulates Marathon's placement with the agents' free resources and the apps' constraints, and changes nothing.
+`drain.py` carries out the plan. A "workload" is an app or a pod.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ from mesosctl.support.text import host_list
 
 @dataclass(frozen=True, slots=True)
 class Move:
-    """An app or a pod with instances on the agent."""
+    """What a drain does with one app or pod that has instances on the agent."""
 
     app: str
     tasks: tuple[str, ...]
@@ -25,27 +29,32 @@ class Move:
     killed: int = 0
     """How many of the tasks are killed before they have a replacement."""
     reason: str = ""
-    """Why these have none."""
+    """Why those tasks get no replacement first."""
     waits: str = ""
     """What the drain will probably have to wait for."""
     elsewhere: int = 0
     """How many instances must be ready on other agents before tasks are killed."""
     is_pinned: bool = False
-    """Whether its tasks could not be replaced first however much room there was, as with a local volume."""
+    """Whether the tasks could not be replaced first even with unlimited room, as with a local volume."""
 
     @property
     def replaced(self) -> tuple[str, ...]:
+        """The tasks that are killed only after their replacements are ready."""
         return self.tasks[self.killed :]
 
 
 @dataclass(frozen=True, slots=True)
 class Moves:
+    """The plan for draining one agent."""
+
     agent: Agent
     moves: tuple[Move, ...]
     others: tuple[str, ...]
-    """Names of other frameworks with tasks there. They decide themselves what happens after these are killed."""
+    """The names of other frameworks with tasks on the agent. They decide for themselves what happens after these are
+    killed.
+    """
     runs: tuple[ActiveRun, ...] = ()
-    """The runs of jobs there. They cannot move, so the drain waits for them, and kills them after its timeout."""
+    """The job runs on the agent. They cannot move, so the drain waits for them, and kills them after its timeout."""
 
     @property
     def killed(self) -> set[str]:
@@ -53,7 +62,7 @@ class Moves:
         return {move.app for move in self.moves if move.killed} | set(self.others)
 
     def check_against(self, confirmed: Moves, host: str, fix: str) -> None:
-        """Raise MesosctlError if this plan kills tasks that the one which the operator confirmed did not list."""
+        """Raise MesosctlError if this plan kills tasks of an app or framework that the confirmed plan did not list."""
         if more := sorted(self.killed - confirmed.killed):
             what = f"the plan has changed: tasks of {', '.join(more)} would be killed too; nothing was killed"
             raise MesosctlError(what, where=host, fix=fix)
@@ -69,23 +78,28 @@ def moves(
     together_with: Sequence[Agent] = (),
     silent: Sequence[str] = (),
 ) -> tuple[Move, ...]:
-    """What happens to the apps and pods of an agent, and of those that are drained `together_with` it.
+    """Return a `Move` for each app and pod on `agent`, or on the agents that are drained `together_with` it.
 
-    `original` has the instance counts from before an interrupted drain, for those that it has scaled up. Unless the
-    drain `waits_for_room`, tasks for which no other agent has room are killed. `silent` are the other hosts of the
-    inventory whose agents are down: if only they could take tasks, that is a lack of room that may pass.
+    `original` has the original instance counts of the apps that an interrupted drain has scaled up. Unless the drain
+    `waits_for_room`, tasks for which no other agent has room are killed.
+
+    `silent` lists the inventory's other hosts whose agents are down. If only those could take the tasks, that counts as
+    a lack of room that may pass.
     """
     leaving = {node.id: node for node in (agent, *together_with)}
     candidates = [node for node in agents if node.id not in leaving and node.connected and not node.deactivated]
     free = {node.id: dict(node.free) for node in candidates}
+
     planned = []
     for workload in workloads.values():
         if not (here := [instance for node in leaving.values() for instance in workload.on(node)]):
             continue
+
         instances = original.get(workload.id, workload.wanted)
         outside = len(workload.active) - len(here)
-        # No instance with a volume is surplus: each has its own data, so none can stand in for another.
+        # An instance with a volume is never surplus, because each has its own data and none can stand in for another.
         needed = len(here) if workload.is_resident else max(0, min(len(here), instances - outside))
+
         placed = [node for instance in workload.active for node in agents if instance.is_on(node)]
         count, reason, waits = _place(workload, needed, candidates, placed, free, waits_for_room)
         pinned = requirements.why_pinned(workload)
@@ -93,6 +107,7 @@ def moves(
             count, reason, waits = needed, "", f"no other agent is responding ({host_list(silent, 60)})"
         if workload.actions and workload.id not in original:
             waits = "its deployment has to finish first"
+
         tasks = tuple(instance.task for instance in here)
         elsewhere = min(instances, outside + count)
         planned.append(
@@ -118,19 +133,24 @@ def _place(
     free: Mapping[str, dict[str, float]],
     waits_for_room: bool,
 ) -> tuple[int, str, str]:
-    """Place replacements as Marathon would: how many may start, why no more, and which resources they lack.
+    """Simulate how Marathon would place `needed` replacements of an app or a pod.
 
-    `placed` has the agent of each instance; those on the drained agent count, because they still run. The replacements
-    are added to it, and their resources are taken from `free`.
+    Return how many of them can start, the reason why the rest cannot, and the lack of resources that they will have to
+    wait for. Either text may be "".
+
+    `placed` has the agent of each instance. Instances on the drained agent count too, because they still run. The
+    replacements are appended to `placed`, and their resources are subtracted from `free`.
     """
     pinned = requirements.why_pinned(workload)
     if needed and (pinned or not candidates):
         return 0, pinned or "no other agent is available", ""
+
     needs, waits = requirements.resources(workload), ""
     for count in range(needed):
         allowed, rules = allowed_agents(workload, candidates, placed)
         if not allowed:
             return count, f"no other agent meets its constraints while it is running here: {', '.join(rules)}", waits
+
         chosen = min(allowed, key=lambda agent: len(lacking(needs, free[agent.id])))
         if short_of := lacking(needs, free[chosen.id]):
             waits = waits or f"no other agent has enough free {' and '.join(short_of)}"
@@ -144,7 +164,7 @@ def _place(
 
 
 def successor_of(agent: Agent, hostname: str) -> Agent:
-    """An agent that has not joined yet, and is assumed to be like this one."""
+    """Return an empty agent that has not joined yet, with the same attributes and resources as `agent`."""
     return Agent(
         id=hostname,
         hostname=hostname,

@@ -1,4 +1,8 @@
-"""What happens while an operation on apps is applied."""
+"""The events that an operation on apps emits while it is applied, and the reports that it returns.
+
+Operations print nothing themselves. The CLI turns these events into progress output. A "release" is the deployment of
+changed apps and pods, which is rolled back if it fails.
+"""
 
 from __future__ import annotations
 
@@ -20,17 +24,17 @@ class RollbackResult(StrEnum):
 
     RESTORED = "restored"
     DESTROYED = "destroyed"
-    """It was new."""
+    """It was new, so it was destroyed."""
     SUSPENDED = "suspended"
-    """It was new, and has persistent volumes."""
+    """It was new, but has persistent volumes, so it was only scaled to zero."""
     KEPT = "kept"
-    """The release gave it persistent volumes, which the previous definition would release."""
+    """It was left alone, because the release gave it persistent volumes that the previous definition would delete."""
     SUPERSEDED = "superseded"
-    """Someone else has changed it since."""
+    """It was left alone, because someone else has changed it since."""
 
 
 class Reached(StrEnum):
-    """The state that an app was to reach. It follows "is"."""
+    """The state that an app was meant to reach, worded to complete the sentence "APP is …"."""
 
     DEPLOYED = "deployed"
     RUNNING = "running"
@@ -43,19 +47,23 @@ class Reached(StrEnum):
 
 @frozen(kw_only=True)
 class DeploymentSent:
+    """Marathon has started a deployment for these apps and pods."""
+
     deployment: str
     ids: tuple[str, ...]
 
 
 @frozen(kw_only=True)
 class LeftRunning:
-    """The command does not wait for its deployment."""
+    """The command ends without waiting for its deployment, which continues in Marathon."""
 
     title: str
 
 
 @frozen(kw_only=True)
 class WatchBegan:
+    """The command has begun to wait for these apps and pods."""
+
     title: str
     """Empty if the progress is not worth showing."""
     ids: tuple[str, ...]
@@ -68,6 +76,8 @@ class WatchEnded:
 
 @frozen(kw_only=True)
 class CrashOutput:
+    """The last output of a crashed task of an app or a pod."""
+
     id: str
     excerpt: LogExcerpt
 
@@ -76,7 +86,7 @@ class CrashOutput:
 class ReleaseHasFailed:
     text: str
     id: str = ""
-    """The app or pod that is to blame, if one is."""
+    """The app or pod that caused the failure, if a single one did."""
     reason: str = ""
 
 
@@ -101,10 +111,10 @@ class AppReport:
     state: AppState | None = None
     """None if it no longer exists."""
     addresses: tuple[str, ...] = ()
-    """Of its instances, as this machine reaches them."""
+    """The addresses at which this machine reaches the instances."""
     access: AppAccess = AppAccess()
     doubts: tuple[str, ...] = ()
-    """Why it may not work, apart from its URLs."""
+    """Reasons why the app may not work, other than problems with its URLs."""
 
     @property
     def works(self) -> bool:
@@ -137,4 +147,4 @@ AppEvent = (
 )
 EmitAppEvent = Callable[[AppEvent], None]
 AppsOutcome = tuple[AppReport, ...]
-"""Empty if the command did not wait."""
+"""A report for each app and pod. It is empty if the command did not wait."""

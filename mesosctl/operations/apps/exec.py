@@ -1,4 +1,8 @@
-"""`app exec`: chooses the task in which a command runs."""
+"""Chooses the task in which `mesosctl app exec` runs a command, and how to enter it.
+
+A task is normally entered through its agent's API. If the cluster's Mesos cannot do that for a Docker task, the command
+goes over SSH to the Docker engine on the agent's host.
+"""
 
 from __future__ import annotations
 
@@ -28,20 +32,27 @@ __all__ = ["SHELL", "CannotRunError", "ExecTarget", "exec_target"]
 
 @frozen(kw_only=True)
 class ExecTarget:
+    """The container in which a command will run."""
+
     place: str
-    """`container db of /shop, instance 3f41f5bb on h1`."""
+    """A description for the user, such as `container db of /shop, instance 3f41f5bb on h1`."""
     had_choice: bool
+    """Whether the app has several instances or containers to choose from."""
     open: Callable[[], AttachableSession]
+    """A function that opens a session in the container."""
 
 
 def exec_target(
     connection: ClusterConnection, name: str, *, instance: str | None, container: str | None, agent_user: str | None
 ) -> ExecTarget:
-    """Changes nothing. Raises MesosctlError."""
+    """Choose a running container of the app or pod `name`, without changing anything. Raise MesosctlError if there is
+    none.
+    """
     app = specs.state_of(connection.marathon, find(connection, name))
     see_why = f"see why: {connection.command(f'show {app.id}')}"
     if not app.instances:
         raise SessionError(f"{app.id} has no instances", fix=see_why)
+
     chosen = choose_instance(app, instance)
     agent = TaskAgent(connection.agent_of(chosen, agent_user), chosen.host)
     running = agent.running_containers()
@@ -51,6 +62,7 @@ def exec_target(
         place = f"container {container_name} of {place}"
     if task not in running:
         raise SessionError(f"{place} is not running", fix=see_why)
+
     cluster, had_choice = connection.cluster, len(app.instances) > 1 or len(chosen.tasks) > 1
     if cluster and not cluster.can(Capability.DOCKER_EXEC) and agent.runs_in_docker(task):
         return ExecTarget(place=place, had_choice=had_choice, open=_over_ssh(cluster, chosen.host, running[task]))
@@ -58,7 +70,8 @@ def exec_target(
 
 
 def _over_ssh(cluster: DeclaredCluster, hostname: str, container: ContainerId) -> Callable[[], AttachableSession]:
-    """Opens a session at the Docker engine of an agent's host. Other tasks are entered without these imports."""
+    """Return a function that opens a session over SSH, through the Docker engine on an agent's host."""
+    # These imports are local, because entering other tasks does not need them.
     from mesosctl.clients.docker_session import DockerSession
     from mesosctl.engine.command import PATH
     from mesosctl.inventory.resolve import resolve_cluster
@@ -73,6 +86,7 @@ def _over_ssh(cluster: DeclaredCluster, hostname: str, container: ContainerId) -
             where=hostname,
             fix="add that host to the inventory, or choose another instance with --instance",
         )
+
     flags = agent_flags(resolve_cluster(cluster), host)
     socket = flags.get("docker_socket", "/var/run/docker.sock")
     docker = ["env", f"PATH={PATH}", flags.get("docker", "docker"), "--host", f"unix://{socket}"]

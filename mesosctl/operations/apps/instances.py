@@ -1,4 +1,4 @@
-"""`app kill` and `app wait`, which leave definitions as they are."""
+"""Implements `mesosctl app kill` and `app wait`, which act on an app's instances and leave its definition unchanged."""
 
 from __future__ import annotations
 
@@ -25,9 +25,11 @@ class KillPlan(AppsPlan):
 
 @dataclass(frozen=True, kw_only=True)
 class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
+    """Kills one instance of an app or a pod, and follows the app until it is ready again."""
+
     name: str
     instance: str
-    """Its host, or a part of its id."""
+    """The instance's host, or a part of its id."""
     options: WaitOptions
 
     def plan(self, connection: ClusterConnection) -> KillPlan:
@@ -50,7 +52,9 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
 
 
 def _warn_of_kill(spec: Spec, instance: Instance) -> tuple[str, ...]:
-    """Return a warning if the kill cannot reach the task, and its replacement may start on another host."""
+    """Return a warning if the task is unreachable, so that it may keep running while its replacement starts
+    elsewhere.
+    """
     if instance.state != "TASK_UNREACHABLE" or specs.has_volumes(spec):
         return ()
     warning = warn_of_second_copy(spec["id"], [instance.host])
@@ -59,6 +63,8 @@ def _warn_of_kill(spec: Spec, instance: Instance) -> tuple[str, ...]:
 
 @dataclass(frozen=True, kw_only=True)
 class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
+    """Waits until apps and pods are ready, and changes nothing."""
+
     names: Sequence[str]
     options: WaitOptions
 

@@ -1,4 +1,7 @@
-"""Runs a stored job, or a command or an image once, and follows the run to its end."""
+"""Starts one run of a job in Marathon, and follows its output until it ends.
+
+The job is either a stored one, or a temporary job that is created to run a command or an image once.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +22,8 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class OneOffTask:
+    """A command or an image to run once, without a stored job."""
+
     cmd: str | None
     image: str | None
     cpus: float
@@ -41,13 +46,15 @@ class RunStarted:
 
 @frozen()
 class RunRemark:
+    """A message for the user about the run, as opposed to its output."""
+
     job: str
     text: str
 
 
 @frozen()
 class RunStopped:
-    """The run has ended after an interrupt, so the operation has no outcome."""
+    """The run was stopped by Ctrl-C, and has ended. The operation then returns no outcome."""
 
     run: RunStatus
 
@@ -57,12 +64,14 @@ RunEvent = RunStarted | RunRemark | RunStopped
 
 @frozen(kw_only=True)
 class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
-    """KeyboardInterrupt stops the run. A run that fails is an outcome, not an error."""
+    """Runs a job once, and returns the run's status. A failed run is a result, and not an error. Ctrl-C stops the
+    run.
+    """
 
     job: str | OneOffTask
     """The id of a stored job, or what to run instead."""
     write: Write
-    """Gets the output, which can be too much to keep as events."""
+    """Receives the run's output, which can be too large to keep as events."""
     wait: bool = True
 
     def plan(self, connection: ClusterConnection) -> JobRunPlan:
@@ -70,6 +79,7 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
         if isinstance(self.job, str):
             connection.refuse_images([{"id": self.job, "container": jobs.job(self.job).run}])
             return JobRunPlan(id=self.job, title=self.job)
+
         task = self.job
         job = one_off(cmd=task.cmd, image=task.image, cpus=task.cpus, mem=task.mem, group=jobs.deploy_group())
         connection.refuse_images([{"id": job["id"], "container": job["run"]}])
@@ -84,7 +94,8 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
             jobs.put(plan.temporary, exists=False)
             return self._run(jobs, plan.id, emit)
         finally:
-            with suppress(MesosctlError):  # Marathon removes it later
+            # If this fails, Marathon removes the temporary job later.
+            with suppress(MesosctlError):
                 jobs.destroy(plan.id, stop_runs=True)
 
     def _run(self, jobs: JobClient, id: str, emit: Callable[[RunEvent], None]) -> RunStatus:
@@ -94,7 +105,8 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
             emit(RunStarted(run))
             return output.follow(run.id) if self.wait else run
         except KeyboardInterrupt:
-            with suppress(NotFound):  # it has just ended
+            # The run may have just ended by itself.
+            with suppress(NotFound):
                 jobs.stop(id, run.id)
             emit(RunStopped(output.follow(run.id)))
             raise

@@ -1,4 +1,8 @@
-"""Creates, updates and destroys jobs."""
+"""The operations that create, update and destroy jobs in Marathon.
+
+`ApplyJobs` serves `mesosctl job apply` and the jobs in the files of `app apply`. It first asks Marathon for a
+"verdict", the result of a dry run with any refusals and probable mistakes.
+"""
 
 from __future__ import annotations
 
@@ -23,6 +27,8 @@ from mesosctl.support.text import plural
 
 @frozen(kw_only=True)
 class JobChange:
+    """What `job apply` does with one job."""
+
     definition: Definition
     kind: Literal["create", "update", "none"]
     diff: Sequence[str] = ()
@@ -38,33 +44,38 @@ class JobsPlan(MarathonPlan):
     accepted: Collection[str] = ()
     changes: tuple[JobChange, ...] = ()
     warnings: tuple[str, ...] = ()
-    """About the text of the files."""
+    """Warnings about the text of the files."""
 
 
 @frozen(kw_only=True)
 class JobApplied:
+    """The event that a job has been stored, or was found unchanged."""
+
     change: JobChange
     next_run_at: str | None = None
 
 
 @frozen(kw_only=True)
 class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
-    """Nothing is stored unless Marathon accepts all definitions."""
+    """Creates or updates jobs. Nothing is stored unless Marathon accepts all the definitions."""
 
     definitions: Sequence[Definition]
-    """As `definitions.jobs.as_jobs` gives them."""
+    """The jobs, as `definitions.jobs.as_jobs` returns them."""
     accepted: Collection[str] = ()
     """The codes of the probable mistakes that the user accepts."""
     command: str = "job apply"
     """The command whose `--accept` a refusal suggests."""
 
     def plan(self, connection: ClusterConnection) -> JobsPlan:
+        """Have Marathon check the definitions, and compare them with the stored jobs."""
         jobs = JobClient(connection.marathon)
         connection.refuse_images({"id": job.id, "container": job.body["run"]} for job in self.definitions)
         stored = {job.id: job for job in jobs.jobs("schedules")}
+
         verdict = admission.ask(connection, Change(jobs=tuple(job.body for job in self.definitions)))
         changes = () if verdict.refusals else self._changes(jobs, stored)
         verdict = _excusing_unchanged(verdict, changes)
+
         sources = {job.id: job.source for job in self.definitions}
         return JobsPlan(
             pending=any(change.kind != "none" for change in changes),
@@ -88,7 +99,10 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
         return plan.changes
 
     def _changes(self, jobs: JobClient, stored: dict[str, JobStatus]) -> tuple[JobChange, ...]:
-        """Raises InvalidDefinition with all that a Marathon before 0.4, which gives no verdict, refuses here."""
+        """Return the change for each definition, or raise one InvalidDefinition that lists all those that are invalid.
+
+        Only a Marathon before 0.4 refuses definitions at this point, because it gives no verdict beforehand.
+        """
         changes, problems = [], []
         for definition in self.definitions:
             try:
@@ -113,6 +127,8 @@ class JobRemovalPlan(MarathonPlan):
 
 @frozen(kw_only=True)
 class DestroyJobs(MarathonOperation[JobRemovalPlan, JobRemoval, Sequence[JobRemoval]]):
+    """Deletes jobs. It refuses a job with active runs, unless `stop_runs` is set."""
+
     ids: Sequence[str]
     stop_runs: bool = False
 
@@ -135,7 +151,10 @@ class DestroyJobs(MarathonOperation[JobRemovalPlan, JobRemoval, Sequence[JobRemo
 
 
 def _change(jobs: JobClient, definition: Definition, stored: JobStatus | None) -> JobChange:
-    """Both sides of the comparison come from Marathon, so the client needs to know no defaults."""
+    """Return whether a job is created, updated or unchanged, with the diff of an update.
+
+    Marathon fills in the defaults on both sides of the comparison, so the client does not need to know them.
+    """
     after = _definition_of(jobs.completed(definition.body, exists=stored is not None))
     if stored is None:
         return JobChange(definition=definition, kind="create")
@@ -146,7 +165,10 @@ def _change(jobs: JobClient, definition: Definition, stored: JobStatus | None) -
 
 
 def _excusing_unchanged(verdict: Verdict, changes: Sequence[JobChange]) -> Verdict:
-    """The verdict that stands in for a Marathon before 0.4 takes every job as new, and so its mistakes too."""
+    """Return the verdict with the mistakes in unchanged jobs turned into warnings.
+
+    For a Marathon before 0.4 the verdict is computed locally, and treats every job and its mistakes as new.
+    """
     unchanged = {change.id for change in changes if change.kind == "none"}
     return msgspec.structs.replace(
         verdict,
@@ -156,6 +178,7 @@ def _excusing_unchanged(verdict: Verdict, changes: Sequence[JobChange]) -> Verdi
 
 
 def _definition_of(job: JobStatus) -> Json:
+    """Return a job's definition as JSON, without the times of its next runs."""
     definition: Json = msgspec.json.decode(msgspec.json.encode(job))
     for schedule in definition.setdefault("schedules", []):
         del schedule["nextRunAt"]

@@ -1,4 +1,8 @@
-"""What the plans of all operations on apps, pods and groups have in common."""
+"""The parts that the plans of all operations on apps, pods and groups have in common.
+
+A plan lists a `SpecChange` for each app or pod; a "spec" is its definition as JSON. It also carries the "verdict", the
+result of Marathon's dry run of the change.
+"""
 
 from __future__ import annotations
 
@@ -38,13 +42,13 @@ class SpecChange:
     id: str
     kind: ChangeKind
     before: Spec = field(default_factory=dict)
-    """Empty if it is new."""
+    """The stored definition. It is empty if the app or pod is new."""
     after: Spec = field(default_factory=dict)
-    """What is sent to Marathon."""
+    """The definition that is sent to Marathon."""
     fields: tuple[str, ...] = ()
     """The fields that differ."""
     diff: tuple[str, ...] = ()
-    """The same as a unified diff, without secrets."""
+    """The differences as a unified diff, without secrets."""
     asks_for_none: bool = False
     """Whether the user has asked for 0 instances."""
 
@@ -58,12 +62,15 @@ class SpecChange:
 
     @property
     def resumes(self) -> bool:
-        """Whether it starts what a rollback has suspended."""
+        """Whether the change starts an app again that a rollback has suspended."""
         return specs.is_suspended_by_rollback(self.before) and specs.instances_of(self.after, 0) > 0
 
 
 def compared(before: Spec, after: Spec, *, whole: bool, kind: ChangeKind = ChangeKind.UPDATE) -> SpecChange:
-    """The change from one definition to another. Unless that is `whole`, the fields that it omits stay."""
+    """Return the change from one definition to another, which has the kind NONE if they do not differ.
+
+    If `whole` is false, `after` is a partial definition, and the fields that it omits keep their values.
+    """
     fields = tuple(difference.field for difference in differences(after, before, whole=whole))
     return SpecChange(
         id=before["id"],
@@ -77,21 +84,24 @@ def compared(before: Spec, after: Spec, *, whole: bool, kind: ChangeKind = Chang
 
 @frozen(kw_only=True)
 class DestructionLosses:
-    """What ends with the apps and pods that are destroyed."""
+    """The tasks and volumes that are lost when apps and pods are destroyed."""
 
     holdings: tuple[Holdings, ...] | None = None
-    """None without an inventory, which lists the agents."""
+    """The tasks and volumes on the agents. It is None without an inventory, which is needed to find the agents."""
     with_volumes: tuple[str, ...] = ()
+    """The ids of the apps and pods that have persistent volumes."""
 
 
 @frozen(kw_only=True)
 class AppsPlan(MarathonPlan):
+    """The plan of an operation on apps, pods or groups."""
+
     changes: tuple[SpecChange, ...] = ()
     verdict: Verdict = Verdict()
     accepted: tuple[str, ...] = ()
     """The codes of the probable mistakes that the user has accepted."""
     replaced: tuple[deployments.RunningDeployment, ...] = ()
-    """The deployments in progress that it takes the place of."""
+    """The running deployments that this operation overrides."""
     warnings: tuple[str, ...] = ()
     losses: DestructionLosses | None = None
 
@@ -111,7 +121,7 @@ def admitted(
     accepted: Collection[str] = (),
     sources: Mapping[str, str] | None = None,
 ) -> AnyPlan:
-    """The plan with Marathon's verdict on the requests that it will make."""
+    """Return the plan with Marathon's verdict on `change`, and with the refusal that follows from it, if any."""
     verdict = admission.ask(connection, change)
     return replace(
         plan,
@@ -125,7 +135,7 @@ def admitted(
 def losses_of(
     connection: ClusterConnection, doomed: Collection[Spec], groups: Collection[str] = ()
 ) -> DestructionLosses:
-    """The tasks and volumes of these apps and pods, or of these groups."""
+    """Return the tasks and volumes that are lost with the apps and pods in `doomed`, or with these groups."""
     with_volumes = tuple(spec["id"] for spec in doomed if specs.has_volumes(spec))
     if not connection.cluster:
         return DestructionLosses(with_volumes=with_volumes)

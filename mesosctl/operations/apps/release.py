@@ -1,4 +1,9 @@
-"""The release of several apps, pods and groups: it is sent wave by wave, judged, and rolled back if it fails."""
+"""Carries out a release: deploys changed apps, pods and groups, waits until they work, and rolls back if they do not.
+
+`app apply` and `app run` use it with a `ReleasePlan`. The plan is sent in "waves", so that dependencies are ready
+before what needs them. `ReleaseRequests` makes the requests to Marathon, and `DeploymentTracker` follows the
+deployments and decides whether they have failed.
+"""
 
 from __future__ import annotations
 
@@ -38,10 +43,14 @@ _RESULTS = {
     RollbackResult.KEPT: "was not rolled back, because that would release its new volumes",
     RollbackResult.SUPERSEDED: "was not rolled back, because someone else has changed it",
 }
+"""What to print after an app's id for each result of a rollback."""
 
 
 class AppsRelease:
-    """With `creates_only`, as for `app run`, a new app gets its instances in the request that creates it."""
+    """One release that is being applied.
+
+    With `creates_only`, as for `app run`, a new app gets its instances in the same request that creates it.
+    """
 
     def __init__(
         self,
@@ -61,6 +70,7 @@ class AppsRelease:
         self._options = options
         self._title = title
         self._rolls_back = rolls_back
+
         self._requests = ReleaseRequests(connection.marathon, plan, force=force, creates_only=creates_only)
         self._lost_fields = lost_fields(plan.verdict, plan.accepted)
         self.tracker = DeploymentTracker(
@@ -74,7 +84,10 @@ class AppsRelease:
         )
 
     def deploy(self) -> None:
-        """Raises MesosctlError, which says what has been rolled back."""
+        """Send the waves one after another, and wait for each.
+
+        On failure, raise a MesosctlError whose message lists what has been rolled back.
+        """
         self.tracker.ports.note_open([change.id for change in self._plan.of_kind(ChangeKind.UPDATE)])
         try:
             with self._sending():
@@ -89,10 +102,15 @@ class AppsRelease:
             raise
 
     def await_unchanged(self, reached: Reached, *, reports_all: bool = False) -> None:
-        """An app that matches its file may still be deploying or broken, after an earlier run that did not go back."""
+        """Wait for the apps that the release left unchanged, if they are not working yet, and report them.
+
+        An app that matches its file may still be deploying or broken, after an earlier run that was not rolled back.
+        With `reports_all`, those that already work are reported too.
+        """
         unchanged = {change.id: change.after for change in self._plan.of_kind(ChangeKind.NONE)}
         goal = WaitGoal(unserved=self.tracker.judgement(unchanged).unserved)
         always_reported = unchanged.keys() if reports_all else {lost.id for lost in self._lost_fields}
+
         awaited = {
             id: unchanged[id]
             for id, app in waiting.look(self._connection.marathon, unchanged).items()
@@ -100,6 +118,7 @@ class AppsRelease:
         }
         if not awaited:
             return
+
         try:
             self.tracker.judge(awaited, [], f"wait for {', '.join(awaited)}", steady=waiting.EVERY)
         except DeploymentError as error:
@@ -111,7 +130,11 @@ class AppsRelease:
 
     @contextmanager
     def _sending(self) -> Iterator[None]:
-        """Marathon may refuse a request despite its verdict, if someone else has changed something since."""
+        """Roll back what has been sent so far, if a request in the `with` block is refused.
+
+        Marathon may refuse a request that passed its dry run, if someone else has changed something since. Nothing is
+        rolled back if it is unknown whether the request arrived.
+        """
         try:
             yield
         except MesosctlError as error:
@@ -123,15 +146,21 @@ class AppsRelease:
             raise
 
     def _await_sent(self, *, is_last: bool) -> None:
+        """Wait until the deployments sent so far have succeeded. If they fail, roll back if that is enabled, and
+        raise.
+        """
         deployments = [deployment for deployment, _ in self._requests.sent]
         title = f"{self._title}, deployment {', '.join(deployment.id for deployment in deployments)}"
+
         if not self._options.wait:
             if is_last:
                 self._emit(LeftRunning(title=title))
             return
+
         sent_ids = {change.id for _, changes in self._requests.sent for change in changes}
         sent = [change for change in self._plan.released if change.id in sent_ids]
         steady = self._options.stable if is_last and any(map(_starts_new_code, sent)) else 0.0
+
         try:
             self.tracker.judge({change.id: change.after for change in sent}, deployments, title, steady=steady)
         except DeploymentReplaced as error:
@@ -143,7 +172,7 @@ class AppsRelease:
             self.tracker.report([change.id for change in sent], Reached.DEPLOYED)
 
     def _rolled_back(self, cause: MesosctlError) -> MesosctlError:
-        """Roll back. Returns the error that ends the command."""
+        """Roll the release back, and return the error that ends the command."""
         requests, secrets = self._requests, self._plan.secret_undo.kept()
         try:
             patiently(requests.roll_back)
@@ -153,8 +182,10 @@ class AppsRelease:
         except MesosctlError as error:
             self._emit(RollbackEnded(is_complete=False))
             return incomplete_rollback(self._connection, cause, error, [secret.text for secret in secrets])
+
         is_complete = not {RollbackResult.KEPT, RollbackResult.SUPERSEDED} & set(requests.results.values())
         self._emit(RollbackEnded(is_complete=is_complete, reports=reports))
+
         summaries = {
             report.id: f": {report.state.summary}" for report in reports if report.state and report.state.wanted
         }
@@ -162,6 +193,7 @@ class AppsRelease:
         return completed_rollback(cause, [*(secret.text for secret in secrets), *lines, *kept_volumes])
 
     def _kept_volumes(self) -> list[str]:
+        """Return a line for each volume that a restored app has kept from the failed release."""
         results = self._requests.results
         restored = (change for change in self._plan.released if results.get(change.id) is RollbackResult.RESTORED)
         return [line for change in restored for line in describe_kept_now(self._connection.marathon, change.before)]
@@ -174,6 +206,9 @@ class AppsRelease:
         return _RESULTS[result]
 
     def _await_rollback(self) -> tuple[AppReport, ...]:
+        """Wait until the rolled-back apps have settled and the new ones are gone. Return reports on those that
+        remain.
+        """
         results, undoing = self._requests.results, self._requests.undoing
         reports: tuple[AppReport, ...] = ()
         if kept := [id for id in results if results[id] in (RollbackResult.RESTORED, RollbackResult.SUSPENDED)]:
@@ -185,6 +220,7 @@ class AppsRelease:
         return reports
 
     def _left_in_place(self, cause: DeploymentError) -> MesosctlError:
+        """Return the error for a failed release that is not rolled back."""
         advice = f"{cause.fix}\n  " if cause.fix else ""
         return MesosctlError(cause.what, fix=f"{advice}The release stays in place. {self._ways_forward()}")
 
@@ -199,7 +235,7 @@ class AppsRelease:
         self._emit(Advice(text=f"\n{text}"))
 
     def _ways_forward(self) -> str:
-        """What to do about a release that this command leaves in place."""
+        """Return advice on how to follow or undo a release that this command leaves in place."""
         last = self.tracker.last
         if last.steps or not last.apps:
             ways_back = [f"cancel {deployment.id}" for deployment, _ in self._requests.sent]
@@ -210,26 +246,34 @@ class AppsRelease:
 
 
 def completed_rollback(cause: MesosctlError, lines: Sequence[str]) -> MesosctlError:
-    """The error of a failed release, with a line for each thing that was rolled back."""
+    """Return the error for a failed release, with a line for each thing that was rolled back."""
     is_timeout = isinstance(cause, DeploymentError) and not isinstance(cause, ReleaseFailed)
     what = "\n  ".join([cause.what, *lines])
-    return MesosctlError(what, where=cause.where, fix=None if is_timeout else cause.fix)  # its fix is to keep waiting
+    # The fix of a timeout is to keep waiting, which makes no sense after a rollback.
+    return MesosctlError(what, where=cause.where, fix=None if is_timeout else cause.fix)
 
 
 def incomplete_rollback(
     connection: ClusterConnection, cause: MesosctlError, error: MesosctlError, lines: Sequence[str]
 ) -> MesosctlError:
-    """The error of a failed rollback, with a line for each changed secret: it may break the old definition too."""
+    """Return the error for a rollback that did not complete.
+
+    `lines` describes each changed secret, because its new value may break the old definition too.
+    """
     what = "\n  ".join([cause.what, f"the rollback did not complete: {error.what}", *lines])
     return MesosctlError(what, where=cause.where, fix=f"see what is running now: {connection.command('list')}")
 
 
 def _is_unsettled(app: AppState) -> bool:
+    """Return whether an app is deploying, crashing or not ready, or nothing listens behind its VIP."""
     has_dead_vip = app.diagnosis and app.diagnosis.cause == PORT_CLOSED
     return bool(app.deployments or app.crash_loop or not app.ready or has_dead_vip)
 
 
 def _starts_new_code(change: SpecChange) -> bool:
-    """Scaling up from nothing counts: no running instance vouches for the definition."""
+    """Return whether a change starts instances of a definition that has not proven to work.
+
+    Scaling up from zero counts, because no running instance shows that the definition works.
+    """
     is_proven = change.kind is ChangeKind.SCALE and specs.instances_of(change.before) > 0
     return specs.instances_of(change.after) > 0 and not is_proven

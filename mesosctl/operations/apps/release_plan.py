@@ -1,4 +1,9 @@
-"""The plan of a release from files: what `app apply` and `app run` have in common. Changes nothing."""
+"""Plans a release, the deployment of the apps, pods and groups in a user's files. It changes nothing.
+
+`app apply` and `app run` first work out the changes, with the help of `DesiredTree`. `complete_plan` then adds
+Marathon's "verdict" (the result of its dry run), the order in which to send the changes, and warnings. `release.py`
+carries out the plan.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +37,7 @@ class GroupChange:
 
     id: str
     before: tuple[str, ...] | None
-    """Its dependencies; None if it is new."""
+    """The group's current dependencies, or None if it is new."""
     after: tuple[str, ...]
 
 
@@ -42,18 +47,23 @@ class ReleasePlan(AppsPlan):
     waves: tuple[tuple[SpecChange, ...], ...] = ()
     """The changes in the order in which they are sent. Each wave must be ready before the next one."""
     old_secrets: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The apps that keep their instances although these have old values, with the names of the secrets."""
+    """For each app that is not restarted, the names of the secrets of which its instances still have old values."""
     secret_undo: SecretUndo = SecretUndo()
     places: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    """The apps and pods that restored data are waiting for, with the hostnames of those agents."""
+    """For each app or pod whose restored data is waiting on agents, the hostnames of those agents."""
 
     @property
     def released(self) -> list[SpecChange]:
+        """The changes that are deployed: creations, updates and scalings."""
         return self.of_kind(ChangeKind.CREATE, ChangeKind.UPDATE, ChangeKind.SCALE)
 
 
 class DesiredTree:
-    """The definitions of the files, beside those that Marathon has. Raises UsageError, RefusedError."""
+    """The definitions in the user's files, next to those that Marathon has stored (`present`).
+
+    The constructor raises UsageError if an id is defined twice, and RefusedError if an id belongs to something of
+    another kind.
+    """
 
     def __init__(self, marathon: MarathonClient, definitions: Sequence[Definition]) -> None:
         self.present = {member.id: member for member in specs.members(marathon.group("/"))}
@@ -61,11 +71,12 @@ class DesiredTree:
         self.members = [member for definition in definitions for member in definition.members]
         self.groups = [member for member in self.members if member.is_group]
         self.specs = _by_id(self.members)
-        """The apps and pods."""
+        """The apps and pods in the files, by id."""
         for member in self.members:
             self._refuse_conflict(member)
 
     def group_changes(self) -> Iterator[GroupChange]:
+        """Yield a change for each group in the files that needs a request of its own."""
         for group in self.groups:
             before = dependencies_of(self.present[group.id]) if group.id in self.present else None
             after = dependencies_of(group)
@@ -74,7 +85,9 @@ class DesiredTree:
                 yield GroupChange(id=group.id, before=before, after=after)
 
     def _refuse_conflict(self, member: Definition) -> None:
-        """Raises RefusedError if its id, or that of a group above it, belongs to something of another kind."""
+        """Raise RefusedError if a definition's id, or that of a group above it, belongs to something of another
+        kind.
+        """
         id, kind = member.id, member.kind
         while id != "/":
             for other in (self.present.get(id), self.specs.get(id)):
@@ -105,7 +118,11 @@ def completed(
     accepted: Collection[str],
     judged: Sequence[SpecChange],
 ) -> AnyRelease:
-    """A plan that has its `changes` and `groups`, with the verdict on the `judged` ones, its order and its warnings."""
+    """Complete a plan that has only `changes` and `groups`, by adding Marathon's verdict, the waves and the warnings.
+
+    `judged` lists the changes that Marathon is asked to check. If there is a refusal, the plan is returned early,
+    without waves.
+    """
     pruned = tuple(change.id for change in plan.of_kind(ChangeKind.DESTROY))
     change = Change(
         groups=tuple(_judged_groups(tree, plan.groups)),
@@ -119,14 +136,18 @@ def completed(
     plan = replace(plan, verdict=_as_sent(plan.verdict, plan.of_kind(ChangeKind.NONE)))
     if plan.refusal:
         return replace(plan, warnings=tree.warnings)
+
+    # A new app may miss data that a restore has left for it on an agent.
     trashed = TrashedData.ask(connection, plan.released, accepted)
     verdict = structs.replace(plan.verdict, mistakes=(*plan.verdict.mistakes, *trashed.mistakes()))
     plan = replace(plan, verdict=verdict, refusal=admission.refusal(verdict, accepted, sources, command=command))
     if plan.refusal:
         return replace(plan, warnings=tree.warnings)
+
     connection.refuse_images(change.after for change in plan.released)
     dependencies = {id: dependencies_of(group) for id, group in tree.present.items() if group.is_group}
     dependencies |= {group.id: group.after for group in plan.groups}
+
     restarted = [change.id for change in plan.of_kind(ChangeKind.UPDATE)]
     staying = [change.id for change in plan.of_kind(ChangeKind.NONE, ChangeKind.SCALE) if change.before.get("secrets")]
     old_secrets = old_values(connection.marathon, staying) if staying else {}
@@ -147,7 +168,11 @@ def completed(
 
 
 def _as_sent(verdict: Verdict, unchanged: Sequence[SpecChange]) -> Verdict:
-    """An app that matches its file is not sent. So it keeps even a service port that Marathon would not assign."""
+    """Return the verdict without the consequences that it predicts for unchanged apps.
+
+    An app that matches its file is not sent. So it keeps everything, even a service port that Marathon would not
+    assign.
+    """
     ids = {change.id for change in unchanged}
     consequences = tuple(
         structs.replace(effect, action="none", restarts=0, ports=GainedAndLost()) if effect.id in ids else effect
@@ -157,7 +182,10 @@ def _as_sent(verdict: Verdict, unchanged: Sequence[SpecChange]) -> Verdict:
 
 
 def _judged_groups(tree: DesiredTree, changes: Sequence[GroupChange]) -> Iterator[Spec]:
-    """A group that only holds its members is left out: nothing is sent for it, so it needs no rights."""
+    """Yield the definitions of the groups that Marathon's dry run must check.
+
+    A group that only holds its members is left out. No request is sent for it, so the user needs no rights to it.
+    """
     changed = {change.id: change.after for change in changes}
     for group in tree.groups:
         own = {name: value for name, value in group.body.items() if name not in ("groups", "dependencies")}
@@ -168,7 +196,10 @@ def _judged_groups(tree: DesiredTree, changes: Sequence[GroupChange]) -> Iterato
 
 
 def _idle_warnings(connection: ClusterConnection, plan: ReleasePlan) -> Iterator[str]:
-    """Those that change get theirs once they are deployed."""
+    """Yield a warning for each unchanged app that stays at zero instances although its file does not ask for that.
+
+    Changed apps get this warning after they are deployed.
+    """
     for change in plan.of_kind(ChangeKind.NONE):
         if specs.instances_of(change.before) == 0 and not change.asks_for_none:
             scale = connection.command(f"scale {change.id} 1")
@@ -182,7 +213,11 @@ def _secret_warnings(connection: ClusterConnection, old_secrets: Mapping[str, Se
 
 
 def _waves(changes: Sequence[SpecChange], groups: Mapping[str, Sequence[str]]) -> tuple[tuple[SpecChange, ...], ...]:
-    """Marathon follows dependencies only within a deployment, and a pod has its own. `groups` has theirs, by id."""
+    """Split changes into waves that are sent one after another, so that dependencies come first.
+
+    Marathon orders dependencies only within one deployment, and each pod gets a deployment of its own. So only a
+    dependency that involves a pod needs a new wave. `groups` has the dependencies of each group, by id.
+    """
     edges = [
         (change.id, needed.id, specs.is_pod(change.after) or specs.is_pod(needed.after))
         for change in changes
@@ -190,23 +225,26 @@ def _waves(changes: Sequence[SpecChange], groups: Mapping[str, Sequence[str]]) -
         for needed in changes
         if needed.id == target or is_below(needed.id, target)
     ]
+
     wave = {change.id: 0 for change in changes}
     if any(has_pod for _, _, has_pod in edges):
-        for _ in changes:  # ends even in a cycle, which Marathon refuses
+        # The number of rounds is fixed, so this ends even with cyclic dependencies, which Marathon refuses.
+        for _ in changes:
             for id, needed_id, has_pod in edges:
                 wave[id] = max(wave[id], wave[needed_id] + 1 if has_pod else wave[needed_id])
+
     numbers = sorted(set(wave.values()))
     return tuple(tuple(change for change in changes if wave[change.id] == number) for number in numbers)
 
 
 def _targets(change: SpecChange, groups: Mapping[str, Sequence[str]]) -> list[str]:
-    """The ids that an app or a pod depends on, itself or through its groups."""
+    """Return the ids that an app or a pod depends on, directly or through the groups above it."""
     own = [absolute(str(target), parent(change.id)) for target in change.after.get("dependencies") or ()]
     return own + [target for id, targets in groups.items() if is_below(change.id, id) for target in targets]
 
 
 def _by_id(members: Sequence[Definition]) -> dict[str, Definition]:
-    """The apps and pods. Raises UsageError if two have the same id."""
+    """Return the apps and pods by id. Raise UsageError if two have the same id."""
     desired: dict[str, Definition] = {}
     for member in members:
         if member.is_group:
@@ -219,6 +257,7 @@ def _by_id(members: Sequence[Definition]) -> dict[str, Definition]:
 
 
 def dependencies_of(group: Definition) -> tuple[str, ...]:
+    """Return a group's dependencies as sorted absolute ids."""
     listed = group.body.get("dependencies") or []
     if not isinstance(listed, list):
         raise UsageError(f"the dependencies of {group.id} must be a list of ids", where=group.source)
