@@ -110,9 +110,9 @@ def _refused(refusals: Sequence[Finding], sources: Mapping[str, str]) -> Mesosct
 
     An invalid definition is reported before a lock, because waiting for the other deployment would not fix it.
     """
-    wrong = [finding for finding in refusals if finding.status != HTTPStatus.CONFLICT]
-    if wrong:
-        return InvalidDefinition("\n".join(_lines(wrong, sources)), fix="nothing was changed")
+    invalid = [finding for finding in refusals if finding.status != HTTPStatus.CONFLICT]
+    if invalid:
+        return InvalidDefinition("\n".join(_lines(invalid, sources)), fix="nothing was changed")
     if locks := [finding for finding in refusals if finding.code == Code.LOCKED]:
         deployments = ", ".join(dict.fromkeys(id for finding in locks for id in finding.deployments))
         return Locked(f"an earlier deployment is still in progress: {deployments}", fix=LOCKED_FIX)
@@ -163,10 +163,14 @@ def _without_the_server(connection: ClusterConnection, change: Change) -> Verdic
         if definition["id"] in changed:
             refusals += _refusals_of_our_earlier_release(marathon, definition)
 
-    locking = tuple(deployment.id for deployment in in_progress(marathon, changed)) if changed else ()
-    if locking and not change.force:
-        refusals.append(Finding(Code.LOCKED, "", "/", "is locked", status=HTTPStatus.CONFLICT, deployments=locking))
-    return msgspec.structs.replace(verdict, refusals=tuple(refusals), overridden=locking if change.force else ())
+    blocking_deployments = tuple(deployment.id for deployment in in_progress(marathon, changed)) if changed else ()
+    if blocking_deployments and not change.force:
+        refusals.append(
+            Finding(Code.LOCKED, "", "/", "is locked", status=HTTPStatus.CONFLICT, deployments=blocking_deployments)
+        )
+    return msgspec.structs.replace(
+        verdict, refusals=tuple(refusals), overridden=blocking_deployments if change.force else ()
+    )
 
 
 def _setup(marathon: MarathonClient) -> Setup | None:
@@ -200,4 +204,7 @@ def _refusals_of_our_earlier_release(marathon: MarathonClient, definition: Spec)
             )
 
     status = HTTPStatus.UNPROCESSABLE_ENTITY
-    return [Finding(Code.INVALID, definition["id"], wrong.path, wrong.message, status=status) for wrong in violations]
+    return [
+        Finding(Code.INVALID, definition["id"], violation.path, violation.message, status=status)
+        for violation in violations
+    ]

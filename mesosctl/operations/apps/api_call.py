@@ -74,17 +74,18 @@ def api_call(path: str, method: str | None, body: bytes | None, headers: Sequenc
     target = quote("/" + path.removeprefix("/"), safe="/?&=%:@!$'()*+,;[]", errors="surrogateescape")
 
     is_event_stream = target.partition("?")[0].rstrip("/") == "/v2/events"
-    fields = {"Accept": "text/event-stream" if is_event_stream else f"{_JSON}, */*;q=0.5"}
+    all_headers = {"Accept": "text/event-stream" if is_event_stream else f"{_JSON}, */*;q=0.5"}
     if body is not None:
         is_form = re.match(rb"[\w.-]+=", body)
-        fields["Content-Type"] = "application/x-www-form-urlencoded" if is_form else _JSON
+        all_headers["Content-Type"] = "application/x-www-form-urlencoded" if is_form else _JSON
 
     for header in headers:
         name, colon, value = header.partition(":")
-        if not colon or not _HTTP_TOKEN.fullmatch(name) or not (value.isascii() and value.isprintable()):
+        is_valid = colon and _HTTP_TOKEN.fullmatch(name) and value.isascii() and value.isprintable()
+        if not is_valid:
             raise UsageError(f"the header {name} is not valid", fix="give -H 'NAME: VALUE', in ASCII")
-        fields[name.title()] = value.strip()
-    return ApiCall(method, target, body, fields)
+        all_headers[name.title()] = value.strip()
+    return ApiCall(method, target, body, all_headers)
 
 
 def server_for(connection: ClusterConnection, call: ApiCall, to: str | None) -> HttpServer:

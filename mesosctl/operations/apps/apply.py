@@ -68,11 +68,11 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
             for id, member in tree.specs.items()
         ]
 
-        pruned = [
-            SpecChange(id=id, kind=ChangeKind.DESTROY, before=member.body)
-            for id, member in sorted(tree.present.items())
-            if not member.is_group and id not in tree.specs and any(is_below(id, group) for group in scope)
-        ]
+        pruned: list[SpecChange] = []
+        for id, member in sorted(tree.present.items()):
+            is_obsolete = not member.is_group and id not in tree.specs
+            if is_obsolete and any(is_below(id, group) for group in scope):
+                pruned.append(SpecChange(id=id, kind=ChangeKind.DESTROY, before=member.body))
 
         plan = ApplyPlan(changes=(*desired, *pruned), groups=tuple(tree.group_changes()), pruned_groups=tuple(scope))
         plan = completed(
@@ -90,9 +90,9 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
 
         if not pruned or plan.refusal:
             return plan
-        doomed = [specs.current(connection.marathon, change.id) for change in pruned]
+        pruned_specs = [specs.current(connection.marathon, change.id) for change in pruned]
         question = f"Apply this, and destroy {', '.join(change.id for change in pruned)}?"
-        return replace(plan, question=question, losses=losses_of(connection, doomed))
+        return replace(plan, question=question, losses=losses_of(connection, pruned_specs))
 
     def apply(self, plan: ApplyPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Deploy the release, store the jobs, and then destroy what is pruned."""
@@ -145,12 +145,12 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         return scope
 
 
-def _replacement(before: Spec, member: Definition) -> SpecChange:
+def _replacement(before: Spec, definition: Definition) -> SpecChange:
     """Return the change from an app's or a pod's stored definition to the one in its file: an update, a scaling, or
     none.
     """
-    written = specs.replacement(before, member.body)
-    after = with_volumes_of_rollbacks(written, before)
+    from_file = specs.replacement(before, definition.body)
+    after = with_volumes_of_rollbacks(from_file, before)
     # The labels that mesosctl itself adds do not count as a change by the user.
     change = compared(_as_written(before), _as_written(after), whole=True)
 
@@ -163,9 +163,9 @@ def _replacement(before: Spec, member: Definition) -> SpecChange:
         kind = ChangeKind.SCALE
 
     # A change of only mesosctl's own labels would restart the app, so it is left out.
-    if kind is not ChangeKind.UPDATE and "labels" in written:
-        after = {**after, "labels": written["labels"]}
-    asks_for_none = specs.stated_instances(member.body) == 0
+    if kind is not ChangeKind.UPDATE and "labels" in from_file:
+        after = {**after, "labels": from_file["labels"]}
+    asks_for_none = specs.stated_instances(definition.body) == 0
     return replace(change, kind=kind, before=before, after=after, asks_for_none=asks_for_none)
 
 

@@ -116,18 +116,18 @@ class Drain:
     def _read(self) -> Workloads:
         return workloads.read(self._marathon) if self._marathon else {}
 
-    def _plan(self, current: Workloads, successor: str = "") -> Moves:
+    def _plan(self, states: Workloads, successor: str = "") -> Moves:
         agent, agents = self._master.agent(self._host), self._master.agents()
         if successor and not any(listed.hostname == successor for listed in agents):
             agents.append(drain_plan.successor_of(agent, successor))
 
-        own = self._marathon.framework_id() if self._marathon else None
-        others = tuple(name for id, name in self._master.frameworks(agent).items() if id != own)
-        original = self._original_counts(current)
+        marathon_id = self._marathon.framework_id() if self._marathon else None
+        other_frameworks = tuple(name for id, name in self._master.frameworks(agent).items() if id != marathon_id)
+        original_counts = self._original_counts(states)
         moves = drain_plan.moves(
-            agent, agents, current, original, waits_for_room=self._waits_for_room, silent=self._silent(agents)
+            agent, agents, states, original_counts, waits_for_room=self._waits_for_room, silent=self._silent(agents)
         )
-        return Moves(agent, moves, others, self._runs(agent))
+        return Moves(agent, moves, other_frameworks, self._runs(agent))
 
     def _silent(self, agents: Sequence[Agent]) -> list[str]:
         """Return the inventory's other agent hosts whose agents are down.
@@ -174,9 +174,11 @@ class Drain:
     def _move(self, marathon: MarathonClient, plan: Moves, current: Workloads, tell: Callable[[str], None]) -> None:
         """Scale the apps up, kill their old tasks once the replacements are ready, and scale them back."""
         moving = [move for move in plan.moves if move.replaced]
-        original = self._original_counts(current) | {move.app: move.instances for move in moving}
+        original_counts = self._original_counts(current) | {move.app: move.instances for move in moving}
         targets = {move.app: move.instances + len(move.replaced) for move in moving}
-        counts = {id: (instances, max(current[id].wanted, targets.get(id, 0))) for id, instances in original.items()}
+        counts = {
+            id: (instances, max(current[id].wanted, targets.get(id, 0))) for id, instances in original_counts.items()
+        }
 
         # Save the counts before anything is scaled, so that an interrupted drain can restore them.
         with state_folder(self._state):
@@ -197,15 +199,15 @@ class Drain:
         """Wait for an app's replacements, then kill its old tasks."""
         current = self._until(partial(_is_replaced, agent, move))
         if current is None:
-            why = waiting(marathon.queue(), move.app) or "it is not healthy yet"
+            reason = waiting(marathon.queue(), move.app) or "it is not healthy yet"
             raise DeploymentError(
-                f"{move.app} has no replacement after {self._timeout:g} s: {why}",
+                f"{move.app} has no replacement after {self._timeout:g} s: {reason}",
                 fix=f"make room on other agents or repair the app, then {self._again}",
             )
 
-        left = current[move.app].on(agent) if move.app in self._original_counts(current) else []
-        if old := [instance.task for instance in left if instance.task in move.replaced]:
-            workloads.retire(marathon, current[move.app], old)
+        remaining = current[move.app].on(agent) if move.app in self._original_counts(current) else []
+        if old_tasks := [instance.task for instance in remaining if instance.task in move.replaced]:
+            workloads.retire(marathon, current[move.app], old_tasks)
 
     def _scale_back(self, marathon: MarathonClient) -> None:
         current = self._read()
@@ -241,19 +243,25 @@ class Drain:
         since.
         """
         counts = _saved_counts(self._counts_file).items()
-        return {id: count for id, (count, most) in counts if id in current and count < current[id].wanted <= most}
+        return {
+            id: count
+            for id, (count, temporary_count) in counts
+            if id in current and count < current[id].wanted <= temporary_count
+        }
 
-    def _until(self, holds: Callable[[Workloads], bool]) -> Workloads | None:
+    def _until(self, condition: Callable[[Workloads], bool]) -> Workloads | None:
         """Poll the apps and pods until `condition` is true for them, and return them. Return None after the timeout."""
         current: Workloads = {}
 
         def holds_now() -> bool:
             nonlocal current
             current = self._read()
-            return holds(current)
+            return condition(current)
 
-        elections = (TransportError, Unavailable)
-        return current if wait_until(holds_now, timeout=self._timeout, interval=EVERY, ignoring=elections) else None
+        election_errors = (TransportError, Unavailable)
+        return (
+            current if wait_until(holds_now, timeout=self._timeout, interval=EVERY, ignoring=election_errors) else None
+        )
 
     @contextmanager
     def _explaining_locks(self, fix: str) -> Iterator[None]:

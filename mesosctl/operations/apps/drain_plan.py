@@ -63,8 +63,8 @@ class Moves:
 
     def check_against(self, confirmed: Moves, host: str, fix: str) -> None:
         """Raise MesosctlError if this plan kills tasks of an app or framework that the confirmed plan did not list."""
-        if more := sorted(self.killed - confirmed.killed):
-            what = f"the plan has changed: tasks of {', '.join(more)} would be killed too; nothing was killed"
+        if newly_killed := sorted(self.killed - confirmed.killed):
+            what = f"the plan has changed: tasks of {', '.join(newly_killed)} would be killed too; nothing was killed"
             raise MesosctlError(what, where=host, fix=fix)
 
 
@@ -92,30 +92,35 @@ def moves(
 
     planned = []
     for workload in workloads.values():
-        if not (here := [instance for node in leaving.values() for instance in workload.on(node)]):
+        if not (leaving_instances := [instance for node in leaving.values() for instance in workload.on(node)]):
             continue
 
         instances = original.get(workload.id, workload.wanted)
-        outside = len(workload.active) - len(here)
+        staying_count = len(workload.active) - len(leaving_instances)
         # An instance with a volume is never surplus, because each has its own data and none can stand in for another.
-        needed = len(here) if workload.is_resident else max(0, min(len(here), instances - outside))
+        needed = (
+            len(leaving_instances)
+            if workload.is_resident
+            else max(0, min(len(leaving_instances), instances - staying_count))
+        )
 
         placed = [node for instance in workload.active for node in agents if instance.is_on(node)]
-        count, reason, waits = _place(workload, needed, candidates, placed, free, waits_for_room)
+        replaceable, reason, waits = _place(workload, needed, candidates, placed, free, waits_for_room)
         pinned = requirements.why_pinned(workload)
-        if needed and silent and waits_for_room and not candidates and not pinned:
-            count, reason, waits = needed, "", f"no other agent is responding ({host_list(silent, 60)})"
+        only_silent_agents_remain = bool(silent) and not candidates
+        if needed and only_silent_agents_remain and waits_for_room and not pinned:
+            replaceable, reason, waits = needed, "", f"no other agent is responding ({host_list(silent, 60)})"
         if workload.actions and workload.id not in original:
             waits = "its deployment has to finish first"
 
-        tasks = tuple(instance.task for instance in here)
-        elsewhere = min(instances, outside + count)
+        tasks = tuple(instance.task for instance in leaving_instances)
+        elsewhere = min(instances, staying_count + replaceable)
         planned.append(
             Move(
                 app=workload.id,
                 tasks=tasks,
                 instances=instances,
-                killed=needed - count,
+                killed=needed - replaceable,
                 reason=reason,
                 waits=waits,
                 elsewhere=elsewhere,

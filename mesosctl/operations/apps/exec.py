@@ -53,19 +53,21 @@ def exec_target(
     if not app.instances:
         raise SessionError(f"{app.id} has no instances", fix=see_why)
 
-    chosen = choose_instance(app, instance)
-    agent = TaskAgent(connection.agent_of(chosen, agent_user), chosen.host)
+    chosen_instance = choose_instance(app, instance)
+    agent = TaskAgent(connection.agent_of(chosen_instance, agent_user), chosen_instance.host)
     running = agent.running_containers()
-    task, container_name = choose_task(app.id, chosen, container, running.__contains__)
-    place = f"{app.id}, instance {chosen.short} on {chosen.host}"
+    task, container_name = choose_task(app.id, chosen_instance, container, running.__contains__)
+    place = f"{app.id}, instance {chosen_instance.short} on {chosen_instance.host}"
     if container_name:
         place = f"container {container_name} of {place}"
     if task not in running:
         raise SessionError(f"{place} is not running", fix=see_why)
 
-    cluster, had_choice = connection.cluster, len(app.instances) > 1 or len(chosen.tasks) > 1
+    cluster, had_choice = connection.cluster, len(app.instances) > 1 or len(chosen_instance.tasks) > 1
     if cluster and not cluster.can(Capability.DOCKER_EXEC) and agent.runs_in_docker(task):
-        return ExecTarget(place=place, had_choice=had_choice, open=_over_ssh(cluster, chosen.host, running[task]))
+        return ExecTarget(
+            place=place, had_choice=had_choice, open=_over_ssh(cluster, chosen_instance.host, running[task])
+        )
     return ExecTarget(place=place, had_choice=had_choice, open=partial(TaskSession, agent, running[task]))
 
 

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from mesosctl.clients import specs
+from mesosctl.clients.answers import Spec
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps import waiting
@@ -111,11 +112,10 @@ class AppsRelease:
         goal = WaitGoal(unserved=self.tracker.judgement(unchanged).unserved)
         always_reported = unchanged.keys() if reports_all else {lost.id for lost in self._lost_fields}
 
-        awaited = {
-            id: unchanged[id]
-            for id, app in waiting.look(self._connection.marathon, unchanged).items()
-            if id in always_reported or _is_unsettled(app) or goal.awaited_urls(app)
-        }
+        awaited: dict[str, Spec] = {}
+        for id, app in waiting.look(self._connection.marathon, unchanged).items():
+            if id in always_reported or _is_unsettled(app) or goal.awaited_urls(app):
+                awaited[id] = unchanged[id]
         if not awaited:
             return
 
@@ -159,10 +159,10 @@ class AppsRelease:
 
         sent_ids = {change.id for _, changes in self._requests.sent for change in changes}
         sent = [change for change in self._plan.released if change.id in sent_ids]
-        steady = self._options.stable if is_last and any(map(_starts_new_code, sent)) else 0.0
+        stable_seconds = self._options.stable if is_last and any(map(_starts_new_code, sent)) else 0.0
 
         try:
-            self.tracker.judge({change.id: change.after for change in sent}, deployments, title, steady=steady)
+            self.tracker.judge({change.id: change.after for change in sent}, deployments, title, steady=stable_seconds)
         except DeploymentReplaced as error:
             fix = f"nothing was rolled back; see: {self._connection.command('list')}"
             raise MesosctlError(error.what, fix=fix) from None
@@ -211,12 +211,12 @@ class AppsRelease:
         """
         results, undoing = self._requests.results, self._requests.undoing
         reports: tuple[AppReport, ...] = ()
-        if kept := [id for id in results if results[id] in (RollbackResult.RESTORED, RollbackResult.SUSPENDED)]:
+        if remaining := [id for id in results if results[id] in (RollbackResult.RESTORED, RollbackResult.SUSPENDED)]:
             judgement = self.tracker.judgement({change.id: change.before for change in self._plan.released})
-            self.tracker.watch(kept, undoing, f"roll back {', '.join(kept)}", WaitGoal(), judgement=judgement)
+            self.tracker.watch(remaining, undoing, f"roll back {', '.join(remaining)}", WaitGoal(), judgement=judgement)
             reports = self.tracker.rolled_back_states()
-        if gone := [id for id in results if results[id] is RollbackResult.DESTROYED]:
-            self.tracker.watch(gone, undoing, "", WaitGoal(gone=True))
+        if destroyed := [id for id in results if results[id] is RollbackResult.DESTROYED]:
+            self.tracker.watch(destroyed, undoing, "", WaitGoal(gone=True))
         return reports
 
     def _left_in_place(self, cause: DeploymentError) -> MesosctlError:
@@ -236,12 +236,12 @@ class AppsRelease:
 
     def _ways_forward(self) -> str:
         """Return advice on how to follow or undo a release that this command leaves in place."""
-        last = self.tracker.last
-        if last.steps or not last.apps:
-            ways_back = [f"cancel {deployment.id}" for deployment, _ in self._requests.sent]
+        snapshot = self.tracker.last
+        if snapshot.steps or not snapshot.apps:
+            undo_commands = [f"cancel {deployment.id}" for deployment, _ in self._requests.sent]
         else:
-            ways_back = [f"rollback {change.id}" for change in self._plan.of_kind(ChangeKind.UPDATE)]
-        commands = "".join(f"\n    {self._connection.command(words)}" for words in ways_back)
+            undo_commands = [f"rollback {change.id}" for change in self._plan.of_kind(ChangeKind.UPDATE)]
+        commands = "".join(f"\n    {self._connection.command(arguments)}" for arguments in undo_commands)
         return "Run the command again to follow it." + (f" To roll back:{commands}" if commands else "")
 
 

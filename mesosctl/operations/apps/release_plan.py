@@ -149,8 +149,10 @@ def completed(
     dependencies |= {group.id: group.after for group in plan.groups}
 
     restarted = [change.id for change in plan.of_kind(ChangeKind.UPDATE)]
-    staying = [change.id for change in plan.of_kind(ChangeKind.NONE, ChangeKind.SCALE) if change.before.get("secrets")]
-    old_secrets = old_values(connection.marathon, staying) if staying else {}
+    not_restarted = [
+        change.id for change in plan.of_kind(ChangeKind.NONE, ChangeKind.SCALE) if change.before.get("secrets")
+    ]
+    old_secrets = old_values(connection.marathon, not_restarted) if not_restarted else {}
     return replace(
         plan,
         pending=bool(plan.released or plan.groups or pruned),
@@ -188,11 +190,11 @@ def _judged_groups(tree: DesiredTree, changes: Sequence[GroupChange]) -> Iterato
     """
     changed = {change.id: change.after for change in changes}
     for group in tree.groups:
-        own = {name: value for name, value in group.body.items() if name not in ("groups", "dependencies")}
+        own_fields = {name: value for name, value in group.body.items() if name not in ("groups", "dependencies")}
         if group.id in changed:
-            yield {**own, "dependencies": list(changed[group.id])}
-        elif own.keys() != {"id"}:
-            yield own
+            yield {**own_fields, "dependencies": list(changed[group.id])}
+        elif own_fields.keys() != {"id"}:
+            yield own_fields
 
 
 def _idle_warnings(connection: ClusterConnection, plan: ReleasePlan) -> Iterator[str]:
@@ -218,13 +220,13 @@ def _waves(changes: Sequence[SpecChange], groups: Mapping[str, Sequence[str]]) -
     Marathon orders dependencies only within one deployment, and each pod gets a deployment of its own. So only a
     dependency that involves a pod needs a new wave. `groups` has the dependencies of each group, by id.
     """
-    edges = [
-        (change.id, needed.id, specs.is_pod(change.after) or specs.is_pod(needed.after))
-        for change in changes
-        for target in _targets(change, groups)
-        for needed in changes
-        if needed.id == target or is_below(needed.id, target)
-    ]
+    edges: list[tuple[str, str, bool]] = []
+    for change in changes:
+        for target in _targets(change, groups):
+            for needed in changes:
+                if needed.id == target or is_below(needed.id, target):
+                    has_pod = specs.is_pod(change.after) or specs.is_pod(needed.after)
+                    edges.append((change.id, needed.id, has_pod))
 
     wave = {change.id: 0 for change in changes}
     if any(has_pod for _, _, has_pod in edges):
