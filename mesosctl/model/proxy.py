@@ -1,4 +1,8 @@
-"""The HTTP proxy through which the hosts reach the internet: the section `proxy`."""
+"""The inventory's section `proxy`: the HTTP proxy through which the hosts reach the internet.
+
+Each field made with `setting(default, kind, description)` is a key of the inventory. This module only declares the
+keys. `tasks/proxy/` configures each tool on the hosts from them.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +32,7 @@ class NoProxy:
         example="[corp.example.com]",
         common=True,
     )
-    """They are stored without a leading dot."""
+    """The domains are stored without a leading dot."""
     cidrs: tuple[str, ...] = setting(
         (), ListOf(form.NETWORK, example="10.0.0.0/8"), "Networks.", example="[10.0.0.0/8]", common=True
     )
@@ -41,6 +45,7 @@ NO_PROXY = Abbreviated(
     short_types=("string", "array"),
     note="the value of the variable, such as localhost,.corp.example.com,10.0.0.0/8",
 )
+"""How `no_proxy` is read: either as a full section, or in a short form such as the value of the NO_PROXY variable."""
 
 
 @frozen(kw_only=True)
@@ -91,7 +96,7 @@ class Proxy:
     ca: str | None = setting(
         None, form.AUTHORITIES, "Authority of a proxy that intercepts TLS; the hosts trust it.", example="proxy-ca.pem"
     )
-    """Holds the certificates as PEM, not the path of their file."""
+    """The CA certificates themselves as PEM, although the inventory gives the path of their file."""
     no_proxy: NoProxy = setting(
         NoProxy(),
         NO_PROXY,
@@ -110,6 +115,7 @@ class Proxy:
 
     @property
     def configured(self) -> bool:
+        """Whether a proxy is set for at least one protocol."""
         return bool(self.http or self.https or self.ftp)
 
     @property
@@ -130,3 +136,4 @@ PROXY = Abbreviated(
     note="one address for http and https",
     finish=proxy_syntax.finish_proxy,
 )
+"""How `proxy` is read: either as a full section, or as a single URL that is used for both http and https."""

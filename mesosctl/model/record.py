@@ -1,10 +1,16 @@
-"""The cluster's record, which every ZooKeeper server and master keeps, and how its copies are merged.
+"""The cluster record: what the servers remember about their cluster, and how its copies are merged.
 
-Copies differ, because a server may be down during a run, and a control machine caches the last one that it saw.
+The record lists the cluster's hosts (its members), their roles, and which certificates and SSH keys are revoked. Every
+ZooKeeper server and master keeps a copy. The control machine, where mesosctl runs, caches the last copy that it saw in
+its state folder for the cluster. Copies can differ, because a cache gets old and a server may be down during a run.
 
-- Revocations, revoked keys, retired ids and other addresses only accumulate, so any two copies can be merged.
-- Members come and go, so each copy lists all `changes` of them. A copy is behind another if that one has all its
-  changes. If each has a change that the other lacks, they have diverged, and only the operator can say what is right.
+- Revocations, revoked keys, retired ZooKeeper ids and `other_addresses` only accumulate, so any two copies can be
+  merged.
+- Members come and go, so each copy also has the history of the membership, `changes`. Copy A is *behind* copy B if B
+  has all the changes of A. A *head* is a copy that is behind no other. If each of two copies has a change that the
+  other lacks, they have *diverged*, and only the operator can say which is right.
+
+A host's *route* is its address together with the way to reach it over SSH (see `state.format_route`).
 """
 
 from __future__ import annotations
@@ -26,14 +32,16 @@ _DEFAULT_USER = "root"
 
 @frozen(kw_only=True)
 class Member:
-    """A host of the cluster. It is known by `address`, which is its entry in the inventory."""
+    """A host of the cluster. It is identified by `address`, which is the text by which the inventory lists it."""
 
     name: str
     address: str
     roles: tuple[str, ...]
     host_keys: tuple[str, ...] = ()
     settings: Mapping[str, Any] = field(default_factory=dict, hash=False)
-    """Its own keys of the inventory, so that it can still be reached and removed after they were deleted there."""
+    """The inventory keys that apply to this host. With them, mesosctl can still reach and remove the host after it has
+    been deleted from the inventory.
+    """
 
     @property
     def is_server(self) -> bool:
@@ -46,11 +54,11 @@ class Member:
 
     @property
     def user(self) -> str:
-        """The account of the operator who stored this revision."""
+        """The SSH user with which the operator who stored this revision of the record logs in to the host."""
         return str(self.settings.get("ssh", {}).get("user", _DEFAULT_USER))
 
     def with_user(self, user: str) -> Member:
-        """Defaults and empty sections are not recorded."""
+        """Return a copy with another SSH user. The default user and empty sections are left out of `settings`."""
         ssh = {**self.settings.get("ssh", {}), "user": user}
         if user == _DEFAULT_USER:
             del ssh["user"]
@@ -63,21 +71,24 @@ class Author:
 
     user: str
     machine: str = ""
-    """A random token of the state folder. Jobs of a CI share user and host name, but not what they have seen."""
+    """A random token that identifies the control machine's state folder.
+
+    User and host name are not enough: CI jobs share both, but each job may have seen a different copy of the record.
+    """
     time: str = ""
 
 
 @frozen(kw_only=True)
 class RecordedChange:
-    """A host has joined, left, or got other roles."""
+    """A change of the membership: a host has joined, left, or got other roles."""
 
     revision: int
     name: str
     address: str
     before: tuple[str, ...]
-    """Its roles; none if it has joined."""
+    """The host's roles before the change. Empty if the host has joined."""
     after: tuple[str, ...]
-    """Its roles; none if it has left."""
+    """The host's roles after the change. Empty if the host has left."""
     author: Author
 
     def __str__(self) -> str:
@@ -92,44 +103,60 @@ class RecordedChange:
 
 @frozen(kw_only=True)
 class Record:
+    """One copy of the cluster record."""
+
     id: str
     name: str
     revision: int = 0
-    """0 until a server has it."""
+    """The version number of the record. It is 0 until the record has been stored on a server."""
     members: tuple[Member, ...] = ()
     changes: tuple[RecordedChange, ...] = ()
-    """Since the first revision, the oldest first."""
+    """All changes of the membership since the first revision, the oldest first."""
     learned: Learned = Learned()
+    """What was learned from the hosts and is not in the inventory, such as the ZooKeeper ids."""
     edition: int = 1
-    """The edition of the defaults, for inventories that name none. A cluster without any also has 1 here."""
+    """Which edition (set of default values) applies if the inventory names none.
+
+    It is also 1 for a cluster that has no edition.
+    """
     issued: tuple[Issued, ...] = ()
+    """The certificates that hosts may have."""
     revoked: tuple[Revocation, ...] = ()
+    """The hosts that have left the cluster, with their revoked certificates."""
     revoked_keys: tuple[str, ...] = ()
     """Public SSH keys that no host may accept any more."""
     other_addresses: tuple[str, ...] = ()
-    """What else the servers have been configured with: the addresses behind entries, and hosts that were listed but
-    never reached. They are not members that an earlier release has added."""
+    """Addresses in the servers' configuration that are not the `address` of a member.
+
+    These are the addresses behind the inventory's entries, and hosts that were listed but never reached. They are
+    recorded so that they are not mistaken for members that an earlier release of mesosctl has added.
+    """
 
     @property
     def routes(self) -> set[str]:
-        """Those of its servers."""
+        """The routes to the cluster's servers. Other members are not included."""
         return {member.route for member in self.members if member.is_server}
 
     @property
     def roles(self) -> dict[str, tuple[str, ...]]:
-        """The roles of each member, by entry."""
+        """The roles of each member, by its `address`."""
         return {member.address: member.roles for member in self.members}
 
 
 def merge_records(copies: Collection[Record]) -> Record:
-    """One record from at least one copy. If they have diverged, it has the members of all sides."""
+    """Merge one or more copies into a single record. If they have diverged, the result has the members of all heads."""
     ranked = _newest_first(copies)
     newest, heads = ranked[0], _heads(ranked)
+
+    # Where the heads disagree about a member, the newest head wins.
     members = {member.address: member for head in reversed(heads) for member in head.members}
     changes = dict.fromkeys(change for head in heads for change in head.changes)
+
+    # These parts only accumulate, so they are taken from all copies.
     revoked = merge_revocations(*(copy.revoked for copy in ranked))
     issued = {entry.fingerprint: entry for copy in reversed(ranked) for entry in copy.issued}
     retired = sorted({number for copy in ranked for number in copy.learned.zookeeper.retired})
+
     return replace(
         newest,
         revision=max(copy.revision for copy in ranked),
@@ -144,7 +171,7 @@ def merge_records(copies: Collection[Record]) -> Record:
 
 
 def diverged(copies: Collection[Record]) -> list[Record]:
-    """The copies that disagree about the members although none is behind another; empty if there are none."""
+    """Return the heads if they disagree about the members or their roles. Otherwise return an empty list."""
     heads = _heads(_newest_first(copies))
     return heads if any(head.roles != heads[0].roles for head in heads) else []
 
@@ -154,12 +181,15 @@ def by_address(members: Iterable[Member]) -> tuple[Member, ...]:
 
 
 def _newest_first(copies: Collection[Record]) -> list[Record]:
-    """The text decides between equals, so that every control machine chooses the same."""
+    """Return the distinct copies, sorted by their number of changes and then their revision, the highest first.
+
+    Ties are broken by the JSON text, so that every control machine chooses the same copy.
+    """
     return sorted(set(copies), key=lambda copy: (len(copy.changes), copy.revision, format_record(copy)), reverse=True)
 
 
 def _heads(ranked: Iterable[Record]) -> list[Record]:
-    """The copies that are behind no other."""
+    """Return the copies that are behind no other copy. `ranked` must be sorted newest first."""
     heads: list[Record] = []
     for copy in ranked:
         if not any(set(copy.changes) <= set(head.changes) for head in heads):
@@ -168,15 +198,17 @@ def _heads(ranked: Iterable[Record]) -> list[Record]:
 
 
 def format_record(record: Record) -> str:
-    """A single line of JSON."""
-    import msgspec  # only here: `validate` does not need it
+    """Return the record as a single line of JSON."""
+    # Imported late, because `mesosctl validate` does not need it.
+    import msgspec
 
     return msgspec.json.encode(record, order="deterministic").decode()
 
 
-@functools.lru_cache(maxsize=16)  # all servers have the same
+# Cached, because all servers usually send the same text.
+@functools.lru_cache(maxsize=16)
 def parse_record(text: str | bytes) -> Record | None:
-    """None if the text is empty or damaged: the other copies then replace it."""
+    """Parse a record from JSON. Return None if the text is empty or damaged; the other copies then replace this one."""
     if not text:
         return None
     import msgspec
@@ -188,18 +220,22 @@ def parse_record(text: str | bytes) -> Record | None:
 
 
 def read_cached(state: ClusterState) -> Record | None:
-    """The control machine's copy."""
+    """Return the copy that the control machine has cached in this state folder, or None if there is no valid one."""
     return parse_record("".join(lines_of(state.record)))
 
 
 def known_routes(state: ClusterState) -> set[str]:
-    """The routes to the hosts of the cluster that a folder belongs to."""
+    """Return the routes to all hosts that a state folder knows of, from its `members` file and its cached record."""
     record = read_cached(state)
     return {*lines_of(state.members), *(member.route for member in (record.members if record else ()))}
 
 
 def likeliest_folder(name: str, routes: set[str], inventory: Path) -> ClusterState:
-    """The folder of this name that knows most of these hosts. Among equals, the one that the inventory has used."""
+    """Return the state folder that most likely belongs to a cluster, since several clusters may have the same name.
+
+    The folder that knows the most of `routes` wins. In a tie, a folder that was imported for this inventory is
+    preferred, and then one that this inventory has used before.
+    """
 
     def evidence(state: ClusterState) -> tuple[int, bool, bool]:
         is_imported, is_used = (is_noted(inventory, note) for note in (state.imported, state.inventories))
@@ -209,5 +245,5 @@ def likeliest_folder(name: str, routes: set[str], inventory: Path) -> ClusterSta
 
 
 def folder_with_id(name: str, ids: Collection[str]) -> ClusterState | None:
-    """The folder of this name that belongs to one of these clusters."""
+    """Return the state folder for this cluster name whose cached record has one of `ids`, or None."""
     return next((state for state in namesakes(name) if (own := read_cached(state)) and own.id in ids), None)

@@ -1,4 +1,10 @@
-"""Results of a run: plain data from which the screen, the JSON output and the audit log are made."""
+"""The results of a run, as plain data from which the screen output, the JSON output and the audit log are made.
+
+A run brings hosts to their desired state, one stage after another. A resource is one piece of that state, such as a
+file, a package or a service. The classes nest accordingly: a `Report` has a `HostReport` for each host, which has a
+`StageResult` for each stage, which has a `Result` for each resource. A `ReportListener` receives the same results while
+the run is in progress.
+"""
 
 from __future__ import annotations
 
@@ -13,18 +19,23 @@ from mesosctl.support.frozen import frozen
 
 
 class Status(StrEnum):
+    """The outcome for one resource on one host."""
+
     OK = "ok"
-    """It was so already."""
+    """The resource was already in the desired state."""
     CHANGED = "changed"
     PENDING = "pending"
     """A dry run found that it would change."""
     FAILED = "failed"
     SKIPPED = "skipped"
-    """Skipped: an earlier resource of the host failed, or it does not apply."""
+    """An earlier resource of the host failed, or this resource does not apply to the host."""
 
 
 class Action(StrEnum):
-    """What is done to a resource, where decisions depend on it. Messages are only for people."""
+    """What is done to a resource, for code that has to make decisions from it.
+
+    Such code must not parse `Result.message`, which is only meant for people.
+    """
 
     START = "start"
     RESTART = "restart"
@@ -35,6 +46,8 @@ class Action(StrEnum):
 
 
 class Verb(StrEnum):
+    """The word with which plans and logs describe a `HostEffect`."""
+
     ADD = "add"
     CHANGE = "change"
     CREATE = "create"
@@ -54,13 +67,17 @@ class Verb(StrEnum):
 
 @frozen()
 class HostEffect:
-    """One part of a change, from which plans and logs are worded."""
+    """One part of a change to a resource, such as "restart zookeeper". The text of plans and logs is built from
+    these.
+    """
 
     verb: Verb
     target: str = ""
-    """Empty if it is that of the next effect, as in `start and enable zookeeper`."""
+    """What the verb acts on. Empty if the next effect has the same target, as in `start and enable zookeeper`."""
     adds: str = ""
-    """`file`, `folder`, `user`, `block` or `package`, if the host gains one and nothing is replaced."""
+    """The kind of thing that the host gains without anything being replaced: `file`, `folder`, `user`, `block` or
+    `package`. Empty for all other effects.
+    """
 
 
 @frozen(kw_only=True)
@@ -74,17 +91,17 @@ class Result:
     diff: str = ""
     """Unified diff with masked secrets, if requested."""
     cause: str = ""
-    """Id of the cause of a failure, if the program on the host knows it."""
+    """The id of the cause of a failure, if the script that ran on the host reported one."""
     actions: frozenset[Action] = frozenset()
     subject: str = ""
     """The name of a service, or the target of a link."""
     effects: tuple[HostEffect, ...] = ()
-    """Empty for a command, whose effects only its name describes."""
+    """The parts of the change. Empty for a resource that runs a command, which is described only by its name."""
 
 
 @frozen(kw_only=True)
 class HostFailure:
-    """The failure for which a host left the run: its cause by name, a message and the fix."""
+    """The failure that made a host drop out of the run: an id for its cause, a message, and how to fix it."""
 
     cause: str
     """Stable id: unreachable, refused, timeout, host-key-unknown, host-key-changed, authentication, sudo-password,
@@ -105,6 +122,8 @@ class StageResult:
 
 @dataclass(slots=True, kw_only=True)
 class HostReport:
+    """The results of all stages on one host."""
+
     host: str
     stages: list[StageResult] = field(default_factory=list)
     failure: HostFailure | None = None
@@ -117,7 +136,7 @@ class HostReport:
 
 @dataclass(slots=True, kw_only=True)
 class Report:
-    """A whole run."""
+    """The results of a whole run, by host name."""
 
     run_id: str
     cluster: str
@@ -130,7 +149,7 @@ class Report:
         return sum(host.count(status) for host in self.hosts.values())
 
     def results(self) -> Iterator[tuple[str, Result]]:
-        """All results, each with the name of its host."""
+        """Yield all results, each as (host name, result)."""
         for name, host in self.hosts.items():
             yield from ((name, result) for stage in host.stages for result in stage.results)
 
@@ -143,7 +162,7 @@ class Report:
         return self.interrupted or bool(self.failures)
 
     def add(self, other: Report) -> None:
-        """Append the results of a later run. A host's first failure stands."""
+        """Append the results of a later run. If a host failed in both runs, its first failure is kept."""
         self.interrupted |= other.interrupted
         self.seconds += other.seconds
         for name, later in other.hosts.items():
@@ -154,19 +173,19 @@ class Report:
 
 
 def new_run_id() -> str:
-    """A name for a run that sorts by time and differs among control machines."""
+    """Return a new id for a run. Ids sort by time, and a random suffix keeps those of different machines apart."""
     return f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)}"
 
 
 class ReportListener(Protocol):
-    """Receives everything as it happens, from the worker threads, one call at a time."""
+    """Receives the progress of a run as it happens. The calls come from the worker threads, but only one at a time."""
 
     def stage_started(self, stage: str, hosts: list[str]) -> None: ...
 
     def host_started(self, host: str, stage: str) -> None: ...
 
     def resource_started(self, host: str, stage: str, resource: str) -> None:
-        """A step that may take long (a package, a service) has begun."""
+        """Called when work begins on a resource that may take long, such as a package or a service."""
 
     def result(self, host: str, stage: str, result: Result) -> None: ...
 

@@ -1,7 +1,8 @@
-"""The keys with which Marathon encrypts the secrets of apps, and the file that holds them.
+"""The keys with which Marathon encrypts the secrets of apps, and the format of the file that holds them, one a line.
 
-Two copies are merged by their union, so whatever one control machine or backup lacks, no value loses its key. A key
-begins with the time of its creation, which puts the oldest first: Marathon encrypts with that one.
+The file exists in several copies: on hosts, on the machines that run mesosctl, and in backups. Copies are merged by
+taking all keys of each, so a secret stays readable even if one copy lacks its key. A key begins with the time of its
+creation, so sorting puts the oldest key first. Marathon encrypts with that first key.
 """
 
 from __future__ import annotations
@@ -13,15 +14,18 @@ SecretKeys = tuple[str, ...]
 
 FILE = "secret-keys"
 KEY = re.compile(r"\d{8}T\d{6}Z-secret:[\w-]{43}", re.ASCII)
-"""`Mask` hides what follows `secret:`, also in a key that this machine does not know."""
+"""The form of a key. It contains `secret:` because `Mask`, which hides secrets in output, hides whatever follows that
+word. So even a key that this machine does not know is never printed.
+"""
 
 
 def parse_keys(content: bytes) -> SecretKeys:
-    """The intact keys of a file."""
+    """Return the keys in a file's content, the oldest first. Damaged keys are skipped."""
     return merge_keys(filter(KEY.fullmatch, content.decode(errors="replace").split()))
 
 
 def merge_keys(*copies: Iterable[str]) -> SecretKeys:
+    """Return all distinct keys of these copies, the oldest first."""
     return tuple(sorted({key for copy in copies for key in copy}))
 
 

@@ -1,4 +1,9 @@
-"""How mesosctl logs in to the hosts: the section `ssh`, and the cluster's own SSH keys."""
+"""How mesosctl logs in to the hosts: the inventory's section `ssh`, and the cluster's own SSH keys.
+
+Each field made with `setting(default, kind, description)` is a key of the inventory. A cluster has two kinds of SSH
+keys of its own. With an *operator key*, a control machine (where mesosctl runs) logs in to the hosts. With the *node
+key*, the masters log in to all hosts, which Mesos' cluster start scripts need.
+"""
 
 from __future__ import annotations
 
@@ -13,10 +18,10 @@ from mesosctl.settings.values import Secret
 from mesosctl.support.frozen import frozen
 
 NODE_KEY = ".ssh/id_ed25519_mesosctl"
-"""The private half of the nodes' key on a master, below root's home."""
+"""The path of the private node key on a master, relative to root's home directory."""
 
 SCRIPTS_SSH_CONFIG = ".ssh/config_mesosctl"
-"""The client configuration of the start scripts, next to it."""
+"""The path of the SSH client configuration that Mesos' start scripts use, relative to root's home directory."""
 
 
 @frozen(kw_only=True)
@@ -35,7 +40,7 @@ class Ssh:
         "Where this machine reaches a host, if not at its `address`: a public address, a forwarded port or an alias.",
         example="203.0.113.10:2201",
     )
-    """With None, SSH connects to the host's `entry` at `port`."""
+    """If this is None, SSH connects to the host's `entry` (the text by which the inventory lists it) at `port`."""
     key: Path | None = setting(
         None,
         form.FILE,
@@ -73,7 +78,7 @@ SSH = Section(Ssh)
 
 @frozen(kw_only=True)
 class Keys:
-    """The cluster's own SSH keys, which `keys push` creates. The texts are empty until it has."""
+    """The cluster's own SSH keys. The fields are empty until `mesosctl keys push` has created the keys."""
 
     operator_public: str = ""
     """Public half of the key with which the control machine logs in."""
@@ -81,8 +86,14 @@ class Keys:
     """Public half of the key with which the masters reach all nodes (the guide's start scripts use ssh)."""
     node_private: Secret | None = None
     replaced: str = ""
-    """Public halves that this control machine has replaced or revoked, one a line: no host may accept them any more."""
+    """The public keys that this control machine has replaced or revoked, one a line. No host may accept them any
+    more.
+    """
     leaves_node_key: bool = False
-    """Whether hosts keep the nodes' key that they have. A run sets this if no master could tell it that key."""
+    """Whether each host keeps the node key that it has now. A run sets this if it could not get the key from any
+    master.
+    """
     colleagues: tuple[str, ...] = ()
-    """The operators' keys that open the servers. A new host gets them too. Set by a run."""
+    """The public keys of the operators who can log in to the servers. A run fills this in, so that new hosts get them
+    too.
+    """

@@ -1,4 +1,9 @@
-"""The files that the control machine keeps of a cluster, all in one folder of the user's state directory."""
+"""The paths of the files that mesosctl keeps about a cluster on the control machine, where mesosctl runs.
+
+Each cluster has one *state folder* in the user's state directory, with its keys, secrets, caches and audit log. The
+folder is named after the cluster. If several clusters have the same name, the later ones get the folders NAME+2, NAME+3
+and so on. `mesosctl state export` and `state import` copy a folder's files to another control machine.
+"""
 
 from __future__ import annotations
 
@@ -9,9 +14,10 @@ from mesosctl.support.frozen import frozen
 
 
 def state_home() -> Path:
-    """The folder that holds a folder for each cluster: MESOSCTL_STATE, or mesosctl in the XDG state directory.
+    """Return the directory that holds all state folders: $MESOSCTL_STATE, or else $XDG_STATE_HOME/mesosctl.
 
-    A relative XDG_STATE_HOME does not count (XDG Base Directory Specification); the default is ~/.local/state.
+    A relative XDG_STATE_HOME is ignored, as the XDG Base Directory Specification requires. Its default is
+    ~/.local/state.
     """
     if named := os.environ.get("MESOSCTL_STATE"):
         return Path(named).absolute()
@@ -22,7 +28,10 @@ def state_home() -> Path:
 
 
 def lines_of(path: Path) -> list[str]:
-    """The lines of a note that a later run writes again; none if it is missing or cannot be read."""
+    """Return the lines of a file, or an empty list if the file is missing or cannot be read.
+
+    This is meant for files that a later run writes again, so that losing one is not an error.
+    """
     try:
         return path.read_text(encoding="utf-8", errors="replace").splitlines()
     except OSError:
@@ -31,34 +40,38 @@ def lines_of(path: Path) -> list[str]:
 
 @frozen()
 class ClusterState:
-    """Names of the files below `Cluster.state_dir`; none of them needs to exist."""
+    """The paths of the files in one cluster's state folder (`Cluster.state_dir`). None of the files has to exist."""
 
     folder: Path
 
     @property
     def format(self) -> Path:
-        """A later release that keeps other files than these puts it there, with the number of their format."""
+        """The version number of the folder's layout. Only a later release that changes the layout writes this file."""
         return self.folder / "format"
 
     @property
     def record(self) -> Path:
-        """The newest record of the cluster that this machine has seen on its servers."""
+        """The newest cluster record (what the servers remember about their cluster) that this machine has seen."""
         return self.folder / "record.json"
 
     @property
     def machine(self) -> Path:
-        """The token by which this machine recognizes its own changes in the record. Like all hidden files, it is not
-        exported."""
+        """The random token by which this machine recognizes its own changes in the cluster record.
+
+        Like all hidden files in the folder, it is not exported.
+        """
         return self.folder / ".machine"
 
     @property
     def inventories(self) -> Path:
-        """The paths of the inventories that have described the cluster here, one a line."""
+        """The paths of the inventory files that have been used for this cluster on this machine, one a line."""
         return self.folder / ".inventories"
 
     @property
     def imported(self) -> Path:
-        """The path of the inventory that an import was made for, until the next contact with a cluster."""
+        """The path of the inventory for which `state import` was run. It is deleted at the next contact with a
+        cluster.
+        """
         return self.folder / ".imported"
 
     @property
@@ -68,7 +81,10 @@ class ClusterState:
 
     @property
     def members(self) -> Path:
-        """How the servers are reached, one a line. Only a namesake, or a cluster that mesosctl named, has it."""
+        """The routes to the cluster's servers (see `format_route`), one a line.
+
+        The file exists only if the cluster shares its name with another one, or if mesosctl chose its name.
+        """
         return self.folder / "members"
 
     @property
@@ -111,12 +127,12 @@ class ClusterState:
 
     @property
     def authorities(self) -> Path:
-        """The certificates by which its servers are verified, for browsers and other clients."""
+        """The CA certificates with which browsers and other clients verify the cluster's servers."""
         return self.folder / "ca.pem"
 
     @property
     def password(self) -> Path:
-        """The operators' password, for people."""
+        """The password of the `operator` account, in a file of its own for people to read."""
         return self.folder / "operator-password"
 
     @property
@@ -140,11 +156,17 @@ class ClusterState:
         return self.folder / "audit.jsonl"
 
     def drain(self, host: str) -> Path:
-        """The apps that the drain of this host has scaled up, as JSON, until they are scaled back."""
+        """Return the file that lists the apps that draining this host has scaled up, as JSON.
+
+        It is kept until the apps are scaled back.
+        """
         return self.folder / f"drain-{host}.json"
 
     def departure_marker(self, host: str) -> Path:
-        """Exists from the moment `remove` or `replace` edits the inventory until that host has left."""
+        """Return the file that marks a host as leaving.
+
+        It exists from the moment that `remove` or `replace` edits the inventory until the host has left.
+        """
         return self.folder / f".leaving-{host}"
 
     @property
@@ -153,15 +175,18 @@ class ClusterState:
 
 
 def namesakes(name: str) -> list[ClusterState]:
-    """The folders of all clusters with this name. The first is NAME, which need not exist."""
+    """Return the state folders of all clusters with this name. The first is always NAME, even if it does not exist."""
     return [ClusterState(folder) for folder in (state_home() / name, *sorted(state_home().glob(f"{name}+*")))]
 
 
 def route(address: str, ssh_address: str | None, jump: str | None) -> str:
-    """A host's address, and the way to it: two networks may use the same addresses."""
+    """Return a host's route: its address and the way to reach it, such as "10.0.0.1 via bastion".
+
+    The address alone does not identify a host, because two networks may use the same addresses.
+    """
     return " via ".join(filter(None, (address, ssh_address, jump)))
 
 
 def is_noted(inventory: Path, note: Path) -> bool:
-    """Whether a list of inventories has this one."""
+    """Return whether the file `note`, which has one path a line, lists this inventory."""
     return os.path.realpath(inventory) in lines_of(note)

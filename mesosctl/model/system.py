@@ -1,4 +1,7 @@
-"""Settings of the hosts' operating system: the firewall, SELinux, Java, resource limits and clocks."""
+"""The inventory's settings for the hosts' operating system: the firewall, SELinux, Java, resource limits and clocks.
+
+Each field made with `setting(default, kind, description)` is a key of the inventory.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +17,7 @@ class FirewallMode(StrEnum):
     MANAGED = "managed"
     """The cluster's ports are opened where firewalld or ufw is active."""
     UNMANAGED = "unmanaged"
+    """Leave the firewall as it is."""
 
 
 class SelinuxMode(StrEnum):

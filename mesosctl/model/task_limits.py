@@ -1,4 +1,8 @@
-"""What the bundled agents do so that tasks cannot exhaust a host: the section `tasks`."""
+"""The inventory's section `tasks`: the limits with which agents keep Mesos tasks from exhausting a host.
+
+They apply to the agents of the bundled runtime, which is mesosctl's own implementation of Mesos. Each field made with
+`setting(default, kind, description)` is a key of the inventory.
+"""
 
 from __future__ import annotations
 

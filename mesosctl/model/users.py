@@ -1,7 +1,8 @@
-"""The people and CI jobs that may log in to a secured cluster.
+"""The list of users (people and CI jobs) that may log in to a cluster with `secure: true`, and its JSON format.
 
-Every control machine and every host has a copy of the list. A removed user stays in it, without a hash, and each change
-raises the user's revision. So any copies can be merged, and an old one neither drops a user nor brings one back.
+Every host has a copy of the list, and so does every machine that runs mesosctl. Each change to a user raises that
+user's revision, and a removed user stays in the list without a password hash. This allows any copies to be merged: an
+old copy neither drops a new user nor brings back a removed one.
 """
 
 from __future__ import annotations
@@ -22,14 +23,16 @@ _HASH = re.compile(r"[a-z0-9$-]*")
 
 @frozen(kw_only=True)
 class UserRecord:
+    """One user, at one revision."""
+
     name: str
     level: Level
     groups: tuple[str, ...] = ()
     hash: str = field(repr=False)
-    """Of the password; "" once the user is removed."""
+    """The hash of the password. It is "" once the user has been removed."""
     revision: int
     changed: str
-    """When, in ISO 8601."""
+    """The time of the last change, in ISO 8601."""
 
     @property
     def is_active(self) -> bool:
@@ -40,24 +43,30 @@ Users = tuple[UserRecord, ...]
 
 
 def merge_users(*copies: Iterable[UserRecord]) -> Users:
-    """The latest revision of each user, sorted by name. If two machines made the same revision, a removal wins."""
+    """Return the latest revision of each user in these copies, sorted by name.
+
+    If two machines made different changes with the same revision number, a removal wins.
+    """
     ranked = sorted(
         {user for copy in copies for user in copy},
         key=lambda user: (user.name, user.revision, not user.is_active, user.changed, user.hash),
     )
+    # The last entry for each name overwrites the earlier ones.
     return tuple({user.name: user for user in ranked}.values())
 
 
 def format_users(users: Users) -> str:
-    """A single line of JSON."""
-    import json  # only here: `validate` does not need it
+    """Return the users as a single line of JSON."""
+    # Imported late, because `mesosctl validate` does not need it.
+    import json
 
     return json.dumps({"users": [asdict(user) for user in users]}) + "\n"
 
 
-@functools.lru_cache(maxsize=16)  # all hosts have the same
+# Cached, because all hosts usually send the same text.
+@functools.lru_cache(maxsize=16)
 def parse_users(text: str | bytes) -> Users:
-    """Raises ValueError if the text is damaged."""
+    """Parse the JSON that `format_users` writes. Raise ValueError if the text is damaged or a user is invalid."""
     import json
 
     try:

@@ -1,4 +1,13 @@
-"""The certificates and passwords of a cluster with `secure: true`."""
+"""The vault: the certificates and passwords of a cluster with `secure: true`, as immutable values.
+
+The package `security/` creates, stores and rotates them. This module holds the data, and answers questions about it.
+
+- An *authority* is a certificate authority (CA) that mesosctl has created for the cluster.
+- A *generation* is one CA together with one set of passwords. A *rotation* replaces the generation. While it is in
+  progress, the vault holds both the old and the new one.
+- A *principal* is the name under which a person or a program logs in to Mesos or Marathon.
+- A *server* runs ZooKeeper, a master or Marathon, and gets secrets that a host with only an agent does not get.
+"""
 
 from __future__ import annotations
 
@@ -13,38 +22,41 @@ from typing import NamedTuple
 from mesosctl.support.frozen import frozen
 
 OPERATOR, AGENT, MARATHON = "operator", "agent", "marathon"
-"""Principals: of people and tools, of agents, of Marathon as a framework."""
+"""The principals of people and their tools, of agents, and of Marathon when it registers as a Mesos framework."""
 METRICS = "mesosctl-metrics"
 """The principal of Prometheus, and of a host that asks its own agent whether it works."""
 NAMES = "mesosctl-names"
-"""The login with which the hosts of all agents read the names of apps."""
+"""The principal with which the agents' hosts read the DNS names of apps."""
 SEED = "seed"
-"""The key of `Generation.passwords` under which a recovered generation keeps its seed."""
+"""The key in `Generation.passwords` under which a generation that was recovered from the hosts keeps its seed."""
 
 OBTAIN = (
     "run `mesosctl state export FILE` on a machine that has the current ones, and `mesosctl state import FILE` here. "
     "If no machine or backup has them: mesosctl recover secrets"
 )
-"""How a control machine gets the secrets of a cluster."""
+"""The advice in error messages for a control machine that lacks the cluster's secrets."""
 
 OBTAIN_KEY = (
     "run `mesosctl state export FILE` on a machine that has the key, and `mesosctl state import FILE` here; once is "
     "enough until the next rotation. If no machine or backup has it: mesosctl recover secrets"
 )
-"""How a control machine gets the key of the certificate authority."""
+"""The advice in error messages for a control machine that lacks the CA's private key."""
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----([^-]*)-----END")
 _MADE = re.compile(rb" (\d{4}-\d\d-\d\d \d\d:\d\d) [0-9a-f]{8}")
-"""The end of the name that `security.certificates.authority` gives an authority."""
+"""Matches the end of the name of a CA that `security/certificates.py` has created. The group is its creation time."""
 
 
 def agent_principal(host: str) -> str:
-    """The principal with which a host's agent registers."""
+    """Return the principal with which a host's agent registers."""
     return f"{AGENT}@{host}"
 
 
 def ingress_principal(host: str) -> str:
-    """The login of a host's ingress at Marathon, and the key of its certificate in `Vault.hosts`."""
+    """Return the principal with which a host's ingress logs in to Marathon.
+
+    It is also the key of the ingress' certificate in `Vault.hosts`.
+    """
     return f"ingress@{host}"
 
 
@@ -53,18 +65,24 @@ class Authority(NamedTuple):
 
     fingerprint: str
     made: str
-    """Date and time, in UTC."""
+    """The date and time of its creation, in UTC."""
 
 
-@functools.lru_cache(maxsize=16)  # all hosts have the same
+# Cached, because all hosts usually send the same text.
+@functools.lru_cache(maxsize=16)
 def authorities(pem: str) -> tuple[Authority, ...]:
-    """The authorities among some certificates that mesosctl has made. Line breaks may be missing."""
-    import hashlib  # only here: it loads OpenSSL, which `validate` does not need
+    """Return the CAs in a PEM text that mesosctl has created, and skip all other certificates.
+
+    The text may lack its line breaks. If any certificate is not valid base64, the result is empty.
+    """
+    # Imported late, because it loads OpenSSL, which `mesosctl validate` does not need.
+    import hashlib
 
     try:
         certificates = [base64.b64decode(text) for text in _CERTIFICATE.findall(pem)]
     except (binascii.Error, ValueError):
         return ()
+
     return tuple(
         Authority(hashlib.sha256(der).hexdigest(), made[1].decode())
         for der in certificates
@@ -81,53 +99,61 @@ class Identity(NamedTuple):
 
 @frozen()
 class Certified:
-    """The certificate of a host, and what its Marathon needs of it."""
+    """A host's certificate and key, together with the keystore that Marathon needs on that host."""
 
     identity: Identity = field(repr=False)
     keystore: str = field(repr=False)
-    """The same for Marathon, with the authorities that it trusts: PKCS #12 in base64; "" if the host has none."""
+    """The certificate, its key and the trusted CAs for Marathon, as PKCS #12 in base64. It is "" if the host has
+    none.
+    """
     names: tuple[str, ...]
     """Names and addresses that the certificate is for."""
     until: float
-    """When it ends, in seconds since the epoch."""
+    """When the certificate expires, in seconds since the epoch."""
 
 
 @frozen()
 class Generation:
-    """What a rotation replaces."""
+    """A CA and a set of passwords, which a rotation replaces together."""
 
     made: float
-    """In seconds since the epoch."""
+    """When the generation was created, in seconds since the epoch."""
     authority: Identity = field(repr=False)
-    """Its key is "" if the generation was read from the hosts, which never have it."""
+    """The CA. Its key is "" if the generation was recovered from the hosts, because they never get that key."""
     passwords: Mapping[str, str] = field(repr=False, hash=False)
-    """By principal."""
+    """The password of each principal."""
     zookeeper: str = field(repr=False)
-    """The password with which Mesos and Marathon log in to ZooKeeper. Their data belong to it."""
+    """The password with which Mesos and Marathon log in to ZooKeeper. It also determines who owns their znodes."""
 
     @property
     def seed(self) -> str:
-        """The secret from which the passwords of agents and Prometheus are derived. No agent has ever had it.
+        """The secret from which the passwords of agents and Prometheus are derived. It is never sent to an agent.
 
-        Deriving them gives every control machine the same ones, and leaves nothing that an earlier release could drop
-        when it rewrites the file.
+        Because those passwords are derived, every control machine computes the same ones. They also need no place in
+        the vault's file, where an earlier release of mesosctl could drop them when it rewrites the file.
         """
         return self.passwords.get(SEED) or _derive(self.authority.key or self.passwords[MARATHON], SEED)
 
 
 class Revocation(NamedTuple):
-    """A host that has left the cluster."""
+    """A host that has left the cluster, and its certificates, which are no longer accepted."""
 
     host: str
     certificates: tuple[str, ...]
-    """Their SHA-256 fingerprints."""
-    exposed: int | float  # JSON keeps them apart, and the masters' files must not change with the machine
-    """`Generation.made` of the newest generation if the host had the secrets of servers, otherwise 0."""
+    """The SHA-256 fingerprints of the host's certificates."""
+    # Both types are allowed, because JSON writes 0 and 0.0 differently, and the masters' files must be the same
+    # whichever control machine writes them.
+    exposed: int | float
+    """If the host had the servers' secrets, `Generation.made` of the newest generation when it left. Otherwise 0."""
 
 
 def merge_revocations(*copies: Iterable[Revocation]) -> tuple[Revocation, ...]:
-    """All revocations, in their order. Their number decides a host's passwords, so a departure that two machines have
-    noted counts once."""
+    """Merge lists of revocations, keeping the order in which they first appear.
+
+    Two revocations describe the same departure if they have the same host and share a certificate, or if neither has
+    one. They are then combined. A departure that two control machines have both recorded must count only once, because
+    the number of a host's revocations determines its passwords (see `Vault.derive_passwords`).
+    """
     merged: list[Revocation] = []
     places: dict[tuple[str, str], int] = {}
     for gone in (gone for copy in copies for gone in copy):
@@ -135,6 +161,7 @@ def merge_revocations(*copies: Iterable[Revocation]) -> tuple[Revocation, ...]:
         place = next((places[key] for key in keys if key in places), len(merged))
         if place == len(merged):
             merged.append(gone)
+
         known = merged[place]
         certificates = tuple(dict.fromkeys((*known.certificates, *gone.certificates)))
         merged[place] = Revocation(gone.host, certificates, max(known.exposed, gone.exposed))
@@ -143,16 +170,20 @@ def merge_revocations(*copies: Iterable[Revocation]) -> tuple[Revocation, ...]:
 
 
 class Issued(NamedTuple):
-    """A certificate that a host may have. It is revoked when the host leaves, even if nobody can ask the host."""
+    """A certificate that was issued to a host.
+
+    It is recorded so that it can be revoked when the host leaves, even if the host can no longer be reached.
+    """
 
     holder: str
-    """Its key in `Vault.hosts`."""
+    """The certificate's key in `Vault.hosts`."""
     fingerprint: str
     authority: str
-    """The fingerprint of the authority that was in use."""
+    """The fingerprint of the CA that was in use."""
 
 
 def unrevoked(issued: Iterable[Issued], revoked: Iterable[Revocation]) -> tuple[Issued, ...]:
+    """Return the issued certificates that have not been revoked, sorted."""
     ended = {certificate for gone in revoked for certificate in gone.certificates}
     return tuple(sorted(entry for entry in issued if entry.fingerprint not in ended))
 
@@ -162,41 +193,50 @@ class Held:
     """The certificates and keys that are installed on a host, as PEM. Nothing about them has been verified."""
 
     own: tuple[str, ...] = field(default=(), repr=False)
-    """Those of Mesos, ZooKeeper and the node exporter, which are the same unless a run was interrupted."""
+    """The certificates and keys of Mesos, ZooKeeper and the node exporter. They are equal unless a run was
+    interrupted.
+    """
     ingress: str = field(default="", repr=False)
     keystore: str = field(default="", repr=False)
-    """Marathon's, in base64."""
+    """Marathon's keystore, in base64."""
 
 
 @frozen()
 class Vault:
     """All secrets of a secured cluster.
 
-    The first generation is in use: its authority signs certificates, and clients use its passwords. Servers accept all
-    generations, and what masters and Marathons make in ZooKeeper belongs to the passwords of all.
+    The first generation is in use: its CA signs certificates, and clients use its passwords. Servers accept all
+    generations, and the znodes that masters and Marathon create are owned by the ZooKeeper passwords of all
+    generations.
     """
 
     generations: tuple[Generation, ...]
     hosts: Mapping[str, Certified] = field(hash=False)
-    """A server's certificate under the host's name, that of an agent-only host under its `agent_principal`. A host with
-    both once had the secrets of servers. That lasts until a rotation, and a rollback needs the former certificate."""
+    """The hosts' certificates. A server's is stored under its host name, and an agent-only host's under its
+    `agent_principal`.
+
+    A host that has both entries once had the servers' secrets. Both are kept until the next rotation, because the host
+    may know those secrets until then, and because a rollback needs the former certificate.
+    """
     keystore: str = field(repr=False)
     """The password of Marathon's keystores."""
     rotating: bool = False
-    """A rotation has begun, and not all hosts are known to have forgotten the old generation."""
+    """Whether a rotation has begun, and some hosts may still have the old generation."""
     retired: tuple[str, ...] = ()
     """The fingerprints of the authorities that rotations have replaced."""
     revoked: tuple[Revocation, ...] = ()
     issued: tuple[Issued, ...] = ()
-    """From the cluster's record. `hosts` lacks those of hosts that this machine has not asked yet."""
+    """The certificates that the cluster record lists. `hosts` lacks those of hosts that this machine has not yet
+    contacted.
+    """
 
     @property
     def holders(self) -> dict[str, None]:
-        """Everyone who has a certificate, as an ordered set."""
+        """The keys under which certificates are stored or recorded (see `hosts`), as an ordered set."""
         return dict.fromkeys((*self.hosts, *(entry.holder for entry in self.issued)))
 
     def certified(self, host: str) -> Certified | None:
-        """The certificate that a host uses."""
+        """Return the certificate that a host uses, or None if the vault has none for it."""
         return self.hosts.get(agent_principal(host)) or self.hosts.get(host)
 
     def is_confined(self, host: str) -> bool:
@@ -205,14 +245,18 @@ class Vault:
         return agent_principal(host) in holders and host not in holders
 
     def derived_passwords(self, principal: str) -> tuple[str, ...]:
-        """Those of `METRICS`, `NAMES`, an `agent_principal` or an `ingress_principal` in all generations, the one in
-        use first. A host that takes the name of a removed one gets others."""
+        """Return a principal's password in each generation, beginning with the generation in use.
+
+        The principal is `METRICS`, `NAMES`, an `agent_principal` or an `ingress_principal`. A new host that takes the
+        name of a removed host gets different passwords, because the number of revocations for that name is part of the
+        input.
+        """
         predecessors = sum(principal in (gone.host, agent_principal(gone.host)) for gone in self.revoked)
         return tuple(_derive(generation.seed, f"{principal} {predecessors}") for generation in self.generations)
 
     @property
     def exposed_to(self) -> tuple[str, ...]:
-        """The agent-only hosts and the removed hosts that once had secrets of servers which are still valid."""
+        """The agent-only hosts and the removed hosts that once had servers' secrets which are still valid."""
         oldest = min(generation.made for generation in self.generations)
         holders = self.holders
         agents = (name for name in holders if agent_principal(name) in holders)
@@ -239,7 +283,7 @@ class Vault:
 
     @property
     def passwords(self) -> Mapping[str, str]:
-        """Those in use."""
+        """The passwords of the generation in use, by principal."""
         return self.generations[0].passwords
 
     @property
@@ -255,13 +299,14 @@ class Vault:
 
 @functools.lru_cache(maxsize=8192)
 def fingerprint(certificate: str) -> str:
-    """The SHA-256 of a certificate that is given as PEM."""
+    """Return the SHA-256 fingerprint of a certificate that is given as PEM."""
     import hashlib
 
     return hashlib.sha256(base64.b64decode("".join(_CERTIFICATE.findall(certificate)))).hexdigest()
 
 
 def _derive(secret: str, purpose: str) -> str:
+    """Derive a password or a seed from `secret` with HMAC-SHA256. Each `purpose` gives a different result."""
     import hmac
 
     return base64.urlsafe_b64encode(hmac.digest(secret.encode(), purpose.encode(), "sha256")[:24]).decode()

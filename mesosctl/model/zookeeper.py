@@ -1,4 +1,8 @@
-"""The ZooKeeper ensemble: the section `zookeeper`."""
+"""The inventory's section `zookeeper`, which configures the ZooKeeper ensemble.
+
+Each field made with `setting(default, kind, description)` or `inventory_key` is a key of the inventory. This module
+only declares the keys. `tasks/zookeeper/` installs and configures the servers from them.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,7 @@ class Autopurge:
 
 @frozen()
 class Credentials:
-    """A user of ZooKeeper's digest scheme. It becomes part of zk:// URLs."""
+    """A user name and password for ZooKeeper's digest authentication. Both become part of zk:// URLs."""
 
     username: str = field(metadata=inventory_key(form.ZK_USER, "User name, without `@`, `/` or `:`.", example="mesos"))
     password: Secret = field(
@@ -36,14 +40,18 @@ class Credentials:
 
 
 class TlsPhase(IntEnum):
-    """How far ZooKeeper's servers use TLS among themselves. Clients can use it from `ACCEPTED` on."""
+    """How far the ZooKeeper servers have switched to TLS for the connections among themselves.
+
+    Clients can use TLS from `ACCEPTED` on.
+    """
 
     OFF = 0
     ACCEPTED = 1
-    """They accept both kinds of connections, and open plain ones."""
+    """The servers accept both plain and TLS connections, and open plain ones."""
     USED = 2
-    """They accept both kinds, and open encrypted ones."""
+    """The servers accept both plain and TLS connections, and open TLS ones."""
     REQUIRED = 3
+    """The servers accept and open only TLS connections among themselves."""
 
 
 @frozen(kw_only=True)
@@ -78,7 +86,7 @@ class Zookeeper:
     sync_limit: int = setting(5, Integer(1, 1000), "Ticks that a follower may lag behind.")
     max_client_connections: int = setting(60, Integer(0, 100_000), "Connections from one address. 0: unlimited.")
     admin_port: int | None = setting(None, form.PORT, "Port of the admin server. Default: off.", example="8081")
-    """It is off by default, because ZooKeeper's own default, 8080, is Marathon's port."""
+    """The admin server is off by default, because ZooKeeper's own default port, 8080, is Marathon's port."""
     commands: tuple[str, ...] = setting(
         ("srvr", "ruok", "mntr"),
         ListOf(form.COMMAND_WORD, example="srvr, ruok"),
@@ -93,8 +101,12 @@ class Zookeeper:
         NOTHING, MapOf(flags.ZOOKEEPER_SETTING, form.FREE), "Further lines of zoo.cfg.", example="{snapCount: 50000}"
     )
 
-    # The remaining fields are not keys. They describe a change that is in progress.
+    # The remaining fields are not keys of the inventory. They describe a change that is in progress.
     other_logins: tuple[Credentials, ...] = ()
-    """The users that own the data of Mesos and Marathon beside `credentials`, while its password is replaced."""
+    """Further credentials that own the znodes of Mesos and Marathon while the password of `credentials` is being
+    replaced.
+    """
     tls_phase: TlsPhase | None = None
-    """Set by a run that finds the servers in another phase than the declared one."""
+    """The phase that the servers are really in. A run sets it only if it differs from the phase that the inventory
+    implies.
+    """
