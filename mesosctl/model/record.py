@@ -93,12 +93,12 @@ class RecordedChange:
 
     def __str__(self) -> str:
         if not self.before:
-            deed = f"added {self.name}"
+            description = f"added {self.name}"
         elif not self.after:
-            deed = f"removed {self.name}"
+            description = f"removed {self.name}"
         else:
-            deed = f"gave {self.name} the roles {', '.join(self.after)}"
-        return f"{self.author.user} {deed}" + (f" on {self.author.time}" if self.author.time else "")
+            description = f"gave {self.name} the roles {', '.join(self.after)}"
+        return f"{self.author.user} {description}" + (f" on {self.author.time}" if self.author.time else "")
 
 
 @frozen(kw_only=True)
@@ -246,4 +246,8 @@ def likeliest_folder(name: str, routes: set[str], inventory: Path) -> ClusterSta
 
 def folder_with_id(name: str, ids: Collection[str]) -> ClusterState | None:
     """Return the state folder for this cluster name whose cached record has one of `ids`, or None."""
-    return next((state for state in namesakes(name) if (own := read_cached(state)) and own.id in ids), None)
+    for state in namesakes(name):
+        record = read_cached(state)
+        if record and record.id in ids:
+            return state
+    return None

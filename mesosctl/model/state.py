@@ -19,8 +19,8 @@ def state_home() -> Path:
     A relative XDG_STATE_HOME is ignored, as the XDG Base Directory Specification requires. Its default is
     ~/.local/state.
     """
-    if named := os.environ.get("MESOSCTL_STATE"):
-        return Path(named).absolute()
+    if override := os.environ.get("MESOSCTL_STATE"):
+        return Path(override).absolute()
     base = Path(os.environ.get("XDG_STATE_HOME", ""))
     if not base.is_absolute():
         base = Path(os.path.expanduser("~")) / ".local" / "state"

@@ -84,9 +84,9 @@ def authorities(pem: str) -> tuple[Authority, ...]:
         return ()
 
     return tuple(
-        Authority(hashlib.sha256(der).hexdigest(), made[1].decode())
+        Authority(hashlib.sha256(der).hexdigest(), name_match[1].decode())
         for der in certificates
-        if (made := _MADE.search(der))
+        if (name_match := _MADE.search(der))
     )
 
 
@@ -155,17 +155,17 @@ def merge_revocations(*copies: Iterable[Revocation]) -> tuple[Revocation, ...]:
     the number of a host's revocations determines its passwords (see `Vault.derive_passwords`).
     """
     merged: list[Revocation] = []
-    places: dict[tuple[str, str], int] = {}
-    for gone in (gone for copy in copies for gone in copy):
-        keys = [(gone.host, certificate) for certificate in gone.certificates or ("",)]
-        place = next((places[key] for key in keys if key in places), len(merged))
-        if place == len(merged):
-            merged.append(gone)
+    index_by_key: dict[tuple[str, str], int] = {}
+    for revocation in (revocation for copy in copies for revocation in copy):
+        keys = [(revocation.host, certificate) for certificate in revocation.certificates or ("",)]
+        index = next((index_by_key[key] for key in keys if key in index_by_key), len(merged))
+        if index == len(merged):
+            merged.append(revocation)
 
-        known = merged[place]
-        certificates = tuple(dict.fromkeys((*known.certificates, *gone.certificates)))
-        merged[place] = Revocation(gone.host, certificates, max(known.exposed, gone.exposed))
-        places |= dict.fromkeys(keys, place)
+        existing = merged[index]
+        certificates = tuple(dict.fromkeys((*existing.certificates, *revocation.certificates)))
+        merged[index] = Revocation(revocation.host, certificates, max(existing.exposed, revocation.exposed))
+        index_by_key |= dict.fromkeys(keys, index)
     return tuple(merged)
 
 
@@ -184,8 +184,8 @@ class Issued(NamedTuple):
 
 def unrevoked(issued: Iterable[Issued], revoked: Iterable[Revocation]) -> tuple[Issued, ...]:
     """Return the issued certificates that have not been revoked, sorted."""
-    ended = {certificate for gone in revoked for certificate in gone.certificates}
-    return tuple(sorted(entry for entry in issued if entry.fingerprint not in ended))
+    revoked_fingerprints = {certificate for revocation in revoked for certificate in revocation.certificates}
+    return tuple(sorted(entry for entry in issued if entry.fingerprint not in revoked_fingerprints))
 
 
 @frozen(kw_only=True)
@@ -251,7 +251,9 @@ class Vault:
         name of a removed host gets different passwords, because the number of revocations for that name is part of the
         input.
         """
-        predecessors = sum(principal in (gone.host, agent_principal(gone.host)) for gone in self.revoked)
+        predecessors = sum(
+            principal in (revocation.host, agent_principal(revocation.host)) for revocation in self.revoked
+        )
         return tuple(_derive(generation.seed, f"{principal} {predecessors}") for generation in self.generations)
 
     @property
@@ -259,8 +261,9 @@ class Vault:
         """The agent-only hosts and the removed hosts that once had servers' secrets which are still valid."""
         oldest = min(generation.made for generation in self.generations)
         holders = self.holders
-        agents = (name for name in holders if agent_principal(name) in holders)
-        return tuple(dict.fromkeys((*agents, *(gone.host for gone in self.revoked if gone.exposed >= oldest))))
+        former_servers = [name for name in holders if agent_principal(name) in holders]
+        removed_servers = [revocation.host for revocation in self.revoked if revocation.exposed >= oldest]
+        return tuple(dict.fromkeys((*former_servers, *removed_servers)))
 
     @property
     def newest(self) -> Generation:
