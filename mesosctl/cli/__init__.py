@@ -1,10 +1,12 @@
-"""The command line: parses and presents, holds no logic.
+"""The entry point of the `mesosctl` program: the table of its commands, `--help`, and the handling of errors.
 
-The packages hold the commands, by subject, and `output` renders their results. The loose modules are what all commands
-share: options (`common`), `questions`, the way to hosts (`session`) and to Marathon (`connection`). No command imports
-another.
+The `cli` package only parses arguments and prints results; the logic is elsewhere. Its subpackages contain the
+commands, grouped by subject, and `output` formats their results. No command imports another. The modules beside this
+one are shared by all commands: `common` has options, `questions` asks the user, `session` gives access to the hosts,
+and `connection` to Marathon.
 
-Commands are imported when they are called, so that `mesosctl --help` costs little more than click itself.
+A command's module is imported only when that command is run, so `mesosctl --help` costs little more than importing
+click.
 """
 
 from __future__ import annotations
@@ -23,8 +25,11 @@ from mesosctl import __version__
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
 
 COLLECT_AFTER = 50_000
-"""New objects before Python collects garbage. Commands are short and leave little of it, and with Python's default a
-run over many hosts spends a tenth of its CPU time on collecting."""
+"""How many new objects trigger Python's garbage collector.
+
+Commands are short and leave little garbage. With Python's default, a run over many hosts spends a tenth of its CPU time
+on collecting.
+"""
 
 GROUPS: dict[str, dict[str, tuple[str, str]]] = {
     # name: (module:attribute, one line of help); a test compares the line with the command's own help
@@ -103,6 +108,11 @@ GROUPS: dict[str, dict[str, tuple[str, str]]] = {
         "completion": ("completion:completion", "Print the shell completion script."),
     },
 }
+"""All commands, under the headings of `--help-all`.
+
+Each name maps to its `module:attribute` below `mesosctl.cli`, and to one line of help. That line is repeated here so
+that the module need not be imported for it. A test compares it with the command's own help.
+"""
 COMMANDS = {name: command for group in GROUPS.values() for name, command in group.items()}
 
 EVERYDAY = {
@@ -113,17 +123,18 @@ EVERYDAY = {
 }
 """The commands that `--help` lists. `--help-all` lists GROUPS."""
 LISTS_ALL = "mesosctl.lists_all"
+"""The key in click's `meta` that is set when `--help-all` was given."""
 
 SYNONYMS = {"apply": "bootstrap", "start": "start-cluster", "stop": "stop-cluster"}
-"""Names that users of similar tools type."""
+"""Other names for commands, which users of similar tools are likely to type."""
 HINTS = {
     "up": "bootstrap installs and configures the hosts, start-cluster starts the services, dev runs a cluster here",
     "destroy": "reset undoes everything on the hosts, app destroy removes an app, lab down removes local hosts",
 }
-"""Words that could mean several commands."""
+"""Words that could mean several commands, each with the explanation that is printed instead."""
 
 DESTRUCTIVE = ("reset", "destroy", "kill", "revoke", "down", "remove", "replace", "purge", "reboot")
-"""Commands, also of groups, that are never suggested for a mistyped one."""
+"""The commands and subcommands that are never suggested as the correction of a typo."""
 
 
 class LazyGroup(click.Group):
@@ -143,21 +154,28 @@ class LazyGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
+        """Find the command that `args` begins with. Fail with a hint if it is unknown, or cannot run on this OS."""
         if args and args[0] in HINTS:
             ctx.fail(f"there is no command {args[0]}: {HINTS[args[0]]}")
         if args and args[0] not in {*COMMANDS, *SYNONYMS} and not args[0].startswith("-"):
-            import difflib  # only here: `--help` and every command start without it
+            # Imported only here, so that `--help` and all valid commands start faster.
+            import difflib
 
             near = difflib.get_close_matches(args[0], COMMANDS, 1)
             hint = f"; did you mean {near[0]}?" if near and near[0] not in DESTRUCTIVE else ""
             ctx.fail(f"there is no command {args[0]}{hint}")
-        if sys.platform == "win32":  # before the command is imported: most need fcntl
+
+        # Check this before the command is imported, because most of them import fcntl, which Windows lacks.
+        if sys.platform == "win32":
             raise RefusedError("native Windows is not supported; run mesosctl in WSL 2")
         if args and args[0] in ("dev", "lab") and sys.platform != "linux":
             raise RefusedError(f"`{args[0]}` needs Linux; run it on a Linux machine or in a virtual machine")
         return super().resolve_command(ctx, args)
 
     def invoke(self, ctx: click.Context) -> object:
+        """Run the command. If it fails before printing the JSON or YAML that was requested, print the error in that
+        form.
+        """
         try:
             return super().invoke(ctx)
         except MesosctlError as error:
@@ -167,6 +185,7 @@ class LazyGroup(click.Group):
             raise
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write the list of commands for the help: the everyday ones, or all of them for `--help-all`."""
         lists_all = ctx.meta.get(LISTS_ALL, False)
         sections: Mapping[str, Iterable[str]] = GROUPS if lists_all else EVERYDAY
         width = max(map(len, COMMANDS))
@@ -201,31 +220,44 @@ def root() -> None:
     Commands read ./inventory.yaml, or the file in -i or MESOSCTL_INVENTORY.
     """
     context = click.get_current_context()
-    if context.invoked_subcommand == "validate":  # editors run it on every save, so it imports as little as it can
+    # Editors run `validate` on every save, so it imports as little as it can.
+    if context.invoked_subcommand == "validate":
         return
+
     from mesosctl.cli import keyboard
     from mesosctl.cli.expiry_warning import warn_of_expiry
     from mesosctl.transport import certificate_ends
     from mesosctl.transport.prompts import asking_at
 
+    # Every other command ends with a warning if a certificate expires soon, and may ask for SSH passwords.
     certificate_ends.forget()
     context.call_on_close(lambda: warn_of_expiry(context.invoked_subcommand))
     context.with_resource(asking_at(keyboard.read_secret if keyboard.is_attended() else None))
 
 
 def collect_less_garbage() -> None:
-    """Call this before importing the code of a command, which creates most of its objects."""
+    """Make Python spend less time on garbage collection.
+
+    Call this before importing a command, because most objects are created during that import.
+    """
     gc.set_threshold(COLLECT_AFTER)
-    atexit.register(gc.freeze)  # otherwise Python ends by searching all classes and modules for garbage
+    # Otherwise Python searches all classes and modules for garbage when it exits.
+    atexit.register(gc.freeze)
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
-    """Entry point of the `mesosctl` program: runs a command and ends the process with its documented exit code."""
+    """Run the command that the arguments name, and exit the process with one of the documented exit codes.
+
+    This is the entry point of the `mesosctl` program. It turns every kind of exception into a message on standard
+    error.
+    """
     collect_less_garbage()
     arguments = _with_words_as_options(sys.argv[1:] if arguments is None else list(arguments))
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
-            stream.reconfigure(errors="replace")  # a terminal that lacks a character gets a question mark
+            # Print a question mark for a character that the terminal's encoding lacks, instead of failing.
+            stream.reconfigure(errors="replace")
+
     try:
         colour = False if os.environ.get("NO_COLOR") else None
         code = root.main(args=arguments, prog_name="mesosctl", standalone_mode=False, color=colour)
@@ -247,7 +279,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
         click.echo("mesosctl: interrupted", err=True)
         sys.exit(ExitCode.INTERRUPTED)
     except BrokenPipeError:
-        # the reader of the output is gone; flushing the rest must not fail at exit
+        # The reader of the output has exited. Redirect the rest to /dev/null, so that flushing it at exit does not
+        # fail.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         sys.exit(ExitCode.OK)
     except Exception as error:
@@ -256,7 +289,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
 
 
 def _with_words_as_options(arguments: list[str]) -> list[str]:
-    """Turns `help COMMAND` into `COMMAND --help`, and `version` into `--version`."""
+    """Return the arguments with `help COMMAND` turned into `COMMAND --help`, and `version` into `--version`."""
     if arguments in (["help", "--all"], ["help", "all"]):
         return ["--help-all"]
     if arguments[:1] in (["help"], ["version"]):
@@ -265,7 +298,10 @@ def _with_words_as_options(arguments: list[str]) -> list[str]:
 
 
 def _suggest_nothing_destructive(error: click.UsageError) -> None:
-    """Edits what click suggests for an unknown command of a group. The closest match comes first."""
+    """Remove destructive commands from the corrections that click suggests for an unknown subcommand.
+
+    If the closest match is destructive, nothing is suggested at all.
+    """
     suggestions = getattr(error, "possibilities", None) or []
     if suggestions and suggestions[0] in DESTRUCTIVE:
         suggestions.clear()
@@ -274,7 +310,7 @@ def _suggest_nothing_destructive(error: click.UsageError) -> None:
 
 
 def _keep(error: Exception) -> str:
-    """Writes the traceback of an internal error to a file. Returns a line that names the file."""
+    """Write the traceback of an internal error to a temporary file, and return a line that asks to report it."""
     import tempfile
     import traceback
 

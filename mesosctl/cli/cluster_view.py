@@ -1,4 +1,9 @@
-"""The views of operations on hosts. `view.py` describes the whole family."""
+"""Base classes for the views of operations on hosts, such as `bootstrap`.
+
+An operation computes a plan and then applies it, which gives an outcome. Its "view" prints both, and decides the exit
+code. With `--output json` or `yaml`, a "document" in that format is printed for programs. `view.py` describes all kinds
+of views.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +25,7 @@ if TYPE_CHECKING:
 
 @dataclass
 class ClusterView(View[P, R]):
-    """The view of an operation on a session's cluster. The session adds the fields `cluster` and `runs`."""
+    """The view of an operation on the cluster of a `Session`. The session adds `cluster` and `runs` to its document."""
 
     session: Session
     diff: bool = field(default=False, kw_only=True)
@@ -63,7 +68,7 @@ class ReportView(ClusterView[P, R]):
         self.show_advice(plan, outcome, self.exit_code(plan, outcome))
 
     def has_summary(self, plan: P, outcome: R | None) -> bool:
-        """Whether people get the summary of the report. Programs always get the report."""
+        """Return whether to print the report's summary as text. A JSON or YAML document always has the report."""
         return True
 
     def show_advice(self, plan: P, outcome: R | None, code: ExitCode) -> None:

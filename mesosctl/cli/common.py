@@ -1,4 +1,9 @@
-"""Options that several commands share."""
+"""The click options that several mesosctl commands share, as decorators, and two small helpers for commands.
+
+Some decorators combine several options into one argument of the command. `inventory_option` passes the path of the
+inventory, the YAML file that declares the cluster. `run_options` passes a `RunOptions`, for the commands that work on
+hosts over SSH.
+"""
 
 from __future__ import annotations
 
@@ -18,10 +23,11 @@ from mesosctl.support.frozen import frozen
 Function = TypeVar("Function", bound=Callable[..., Any])
 
 _META = "mesosctl.inventory"
+"""The key in click's `meta` under which the inventory named on the command line is stored."""
 
 
 def inventory_option(function: Function) -> Function:
-    """Adds the argument [INVENTORY] and the option -i/--inventory; the command gets them as one `inventory: Path`."""
+    """Add the argument [INVENTORY] and the option -i/--inventory. The command gets either as `inventory: Path`."""
     argument = click.argument(
         "inventory_argument",
         metavar="[INVENTORY]",
@@ -34,7 +40,7 @@ def inventory_option(function: Function) -> Function:
 
 
 def inventory_only_option(function: Function) -> Function:
-    """Adds -i/--inventory without the argument, for commands that have arguments of their own."""
+    """Add -i/--inventory without the argument [INVENTORY], for commands that have arguments of their own."""
 
     @functools.wraps(function)
     def inject(*args: Any, **kwargs: Any) -> Any:
@@ -55,6 +61,7 @@ def inventory_only_option(function: Function) -> Function:
 
 
 def _inventory_path(named: str | None) -> Path:
+    """Return the inventory's path. If there is none but `mesosctl dev` is running, add a hint to the UsageError."""
     try:
         return find_inventory(named)
     except UsageError as error:
@@ -67,6 +74,7 @@ def _inventory_path(named: str | None) -> Path:
 
 
 def remember_inventory(ctx: click.Context, param: click.Parameter, value: str | None) -> None:
+    """Store the inventory from the argument or the option. This click callback fails if the two disagree."""
     if value is None:
         return
     if ctx.meta.get(_META, value) != value:
@@ -75,6 +83,7 @@ def remember_inventory(ctx: click.Context, param: click.Parameter, value: str | 
 
 
 def _remember_output(ctx: click.Context, param: click.Parameter, output: str) -> str:
+    """Record that the command must print a JSON or YAML document, so that even an early error is printed as one."""
     if output != "text":
         ctx.meta[OWES_DOCUMENT] = ctx
     return output
@@ -110,7 +119,10 @@ dry_run_option = click.option(
 )
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 needless_yes_option = click.option("-y", "--yes", is_flag=True, expose_value=False, hidden=True)
-"""For a change to a cluster that never asks, so that a script need not know which commands do."""
+"""A hidden --yes that has no effect, for commands that change a cluster without asking.
+
+With it, a script can pass --yes without knowing which commands ask.
+"""
 no_stop_option = click.option(
     "--no-stop", is_flag=True, help="Read volumes while their tasks run. The copy may be inconsistent."
 )
@@ -137,26 +149,34 @@ class RunOptions:
 
 
 def change_options(function: Function) -> Function:
-    """Adds --dry-run, --diff and --yes; the command gets them as `dry_run`, `diff` and `yes`."""
+    """Add --dry-run, --diff and --yes. The command gets them as `dry_run`, `diff` and `yes`."""
     return dry_run_option(diff_option(yes_option(function)))
 
 
 def run_options(function: Function) -> Function:
-    """Adds the options of every command that works on hosts; the command gets them as one `options: RunOptions`."""
+    """Add the options of every command that works on hosts. The command gets them as one `options: RunOptions`."""
     return run_options_without()(function)
 
 
 def run_options_with_stages(function: Function) -> Function:
-    """`run_options` for a command whose --limit also takes stages."""
+    """Like `run_options`, but --limit also accepts the names of stages, which are the phases of an installation."""
     return _as_run_options(_RUN_OPTIONS | {"limit": _limit_option(with_stages=True)})(function)
 
 
 def run_options_without(*names: str) -> Callable[[Function], Function]:
-    """`run_options` without the options for these fields: they make no sense for a command, or it has its own."""
+    """Like `run_options`, but without the options for these fields of `RunOptions`.
+
+    This is for a command in which they make no sense, or that defines them differently.
+    """
     return _as_run_options({name: option for name, option in _RUN_OPTIONS.items() if name not in names})
 
 
 def _as_run_options(options: dict[str, Callable[[Any], Any]]) -> Callable[[Function], Function]:
+    """Return a decorator that adds these click options, and passes their values to the command as a `RunOptions`.
+
+    While the command runs, its text is hidden if --output asks for JSON or YAML.
+    """
+
     def decorate(function: Function) -> Function:
         @functools.wraps(function)
         def inject(*args: Any, **kwargs: Any) -> Any:
@@ -173,13 +193,18 @@ def _as_run_options(options: dict[str, Callable[[Any], Any]]) -> Callable[[Funct
 
 
 def limit_words(named: str | None, incomplete: str, *, with_stages: bool) -> list[str]:
-    """Completions for --limit: hosts, roles and stages of the inventory."""
+    """Return the shell completions for --limit: the inventory's hosts, the roles, and optionally the stages.
+
+    `inventory` is the path from the command line, if any. Only the part of `incomplete` after its last comma is
+    completed.
+    """
     from mesosctl.inventory.load import load_inventory
     from mesosctl.model import Role
     from mesosctl.tasks import STAGES
 
     names = [*Role, *(stage.name for stage in STAGES if with_stages)]
-    with suppress(MesosctlError):  # the command itself will say what is wrong
+    # If the inventory cannot be read, complete the other names. The command itself will report the problem.
+    with suppress(MesosctlError):
         names = [host.name for host in load_inventory(find_inventory(named), require_secrets=False).hosts] + names
     head, comma, last = incomplete.rpartition(",")
     return [f"{head}{comma}{name}" for name in dict.fromkeys(names) if name.startswith(last)]
@@ -241,16 +266,20 @@ _RUN_OPTIONS: dict[str, Callable[[Any], Any]] = {
 
 
 def treat_termination_as_interrupt() -> None:
-    """So that a cancelled CI job or a closed terminal ends the command as orderly as Ctrl-C does."""
+    """Make SIGTERM and SIGHUP raise KeyboardInterrupt.
+
+    A cancelled CI job or a closed terminal then ends the command as cleanly as Ctrl-C does.
+    """
     import signal
 
     for number in (signal.SIGTERM, signal.SIGHUP):
-        if signal.getsignal(number) is signal.SIG_DFL:  # not under nohup
+        # Leave a signal alone if it is being ignored, as SIGHUP is under nohup.
+        if signal.getsignal(number) is signal.SIG_DFL:
             signal.signal(number, signal.default_int_handler)
 
 
 def table(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> None:
-    """Print rows as columns; the first row is the heading. See `layout.columns`."""
+    """Print rows as aligned columns. The first row is the heading. For `fold`, see `layout.format_columns`."""
     from mesosctl.cli.layout import columns  # not every command prints a table
 
     for line in columns(rows, fold):

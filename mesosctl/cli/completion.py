@@ -1,4 +1,7 @@
-"""`mesosctl completion`: the script that completes commands, options, and the names that --limit takes."""
+"""Implements `mesosctl completion`, which prints a tab completion script for bash, zsh or fish.
+
+click generates the script. It completes commands, options, and the names that --limit accepts.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +15,7 @@ WHERE = {
     "zsh": "mesosctl completion zsh > /usr/local/share/zsh/site-functions/_mesosctl",
     "fish": "mesosctl completion fish > ~/.config/fish/completions/mesosctl.fish",
 }
+"""For each supported shell, the command that installs its script."""
 
 
 @click.command(epilog="For instance: " + WHERE["bash"])

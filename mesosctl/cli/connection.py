@@ -1,4 +1,8 @@
-"""The options that select a Marathon and a login, which `app`, `job`, `secret`, `nodes`, `tasks` and `api` share."""
+"""The command-line options that select a Marathon and a user, and the connection that is built from them.
+
+Commands such as `app`, `job`, `secret`, `nodes`, `tasks` and `api` use the decorator `connection_options`, and receive
+a `ClusterConnection`. This module also completes the ids of apps in the shell.
+"""
 
 from __future__ import annotations
 
@@ -22,6 +26,7 @@ if TYPE_CHECKING:
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 COMPLETION_SECONDS = 2.0
+"""How long shell completion waits for Marathon."""
 
 
 def connect(
@@ -31,20 +36,24 @@ def connect(
     ca_file: Path | None = None,
     via_ssh: bool = False,
 ) -> ClusterConnection:
-    """A connection that prompts for passwords, and knows the cluster of `mesosctl dev`."""
+    """Return a connection that prompts for a missing password, and can fall back to the cluster of `mesosctl dev`."""
     selection = MarathonSelection(url=url, inventory=inventory, user=user, ca_file=ca_file, via_ssh=via_ssh)
     return ClusterConnection(selection, ask_password=_ask_password, find_dev=_find_dev)
 
 
 def announce(connection: ClusterConnection) -> None:
-    """Say which cluster the command is about to change."""
+    """Print which cluster the command is about to change."""
     name_cluster(connection.name, connection.source)
 
 
 def host_session(
     connection: ClusterConnection, options: RunOptions, *, needs_ssh: bool = True, uses_proxy: bool = True
 ) -> Session:
-    """The session of an operation on hosts that reaches the cluster's APIs this way. Raises UsageError."""
+    """Return a `Session` for an operation on hosts that reaches the cluster's APIs in the same way as `connection`.
+
+    With `needs_ssh`, the inventory is loaded again, with the secrets that logging in requires. Raises UsageError if
+    there is no inventory.
+    """
     from mesosctl.cli.session import Session
 
     cluster = connection.require_inventory()
@@ -54,6 +63,7 @@ def host_session(
 
 
 def _find_dev() -> LocalCluster | None:
+    """Return the cluster of `mesosctl dev`, or None if it is not running."""
     from mesosctl import dev
 
     cluster = dev.running()
@@ -68,7 +78,7 @@ def _ask_password(name: str, server: str) -> str:
 
 
 def connection_options(function: Function) -> Function:
-    """Adds --marathon, -i/--inventory, --user, --ca-file and --via-ssh; the command gets them as one `connection`."""
+    """Add --marathon, -i/--inventory, --user, --ca-file and --via-ssh. The command gets them as one `connection`."""
 
     @functools.wraps(function)
     def inject(*args: Any, **kwargs: Any) -> Any:
@@ -123,7 +133,7 @@ _OPTIONS: tuple[Callable[[Any], Any], ...] = (
 
 
 def complete_id(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
-    """Completes the id of an app or a pod. Returns nothing if Marathon does not respond quickly."""
+    """Return the shell completions for the id of an app or a pod, or none if Marathon does not respond quickly."""
     import threading
 
     from click.shell_completion import CompletionItem
@@ -132,7 +142,8 @@ def complete_id(ctx: click.Context, param: click.Parameter, incomplete: str) -> 
 
     def ask() -> None:
         given = ctx.params
-        with suppress(Exception):  # whatever is wrong, the command itself will say it
+        # Completion stays silent about any error. The command itself will report it.
+        with suppress(Exception):
             ids = connect(given.get("url"), given.get("inventory"), given.get("user"), given.get("ca_file")).ids()
             typed = ids if incomplete.startswith("/") else [id.removeprefix("/") for id in ids]
             items.extend(CompletionItem(id) for id in typed if id.startswith(incomplete))

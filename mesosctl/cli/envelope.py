@@ -1,7 +1,9 @@
-"""The fields that a document has however its command ends: `action`, `dry_run`, `result` and `error`.
+"""Prints the JSON or YAML "document" of a command that changes something, however that command ends.
 
-A `documented` command prints them with the fields of its view, and its text goes to standard error. Other commands
-on hosts print them only if an error comes before their own document. docs/reference/commands.md lists all fields.
+A user requests the document with `--output`. This module supplies its envelope, the four fields that it always has:
+`action`, `dry_run`, `result` and `error`. A command decorated with `with_output_document` prints these together with
+its own fields, and its usual text goes to standard error. Other commands on hosts have a document of their own, and
+print the envelope only if they fail before that. docs/reference/commands.md lists all fields.
 """
 
 from __future__ import annotations
@@ -18,19 +20,24 @@ from mesosctl.cli.screen import OWES_DOCUMENT, Fields, render, text_aside
 from mesosctl.errors import ExitCode, MesosctlError
 
 _ACTION = "mesosctl.action"
+"""The key in click's `meta` for the value of the field `action`. It is set only if the document was requested."""
 RESULTS = {
     ExitCode.OK: "ok",
     ExitCode.CHANGES_PENDING: "pending",
     ExitCode.REFUSED: "refused",
     ExitCode.INTERRUPTED: "interrupted",
 }
-"""The field `result` by exit code; any other code is `failed`."""
+"""The value of the field `result` for each exit code. Any other code gives `failed`."""
 
 
 def documented(action: str) -> Callable[[Callable[..., ExitCode]], Callable[..., ExitCode]]:
-    """Adds -o/--output. Put it right below `click.command`, so that it sees the errors of other decorators too.
+    """Return a decorator that adds -o/--output to a command, and makes sure that the requested document is printed.
 
-    A command with `run_options` has the option already, and always gets `text` there.
+    `action` is the value of the document's field of that name. Put the decorator right below `click.command`, so that
+    it also sees the errors of the other decorators.
+
+    A command with `run_options` already has the option. It is then always told that the output is `text`, so that its
+    text is moved to standard error instead of being hidden.
     """
 
     def decorate(function: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
@@ -52,13 +59,16 @@ def documented(action: str) -> Callable[[Callable[..., ExitCode]], Callable[...,
 
 
 def is_requested() -> bool:
-    """Whether the command is `documented`, and was asked for its document."""
+    """Return whether the current command has `with_output_document`, and the user has asked for its document."""
     context = click.get_current_context(silent=True)
     return context is not None and _ACTION in context.meta
 
 
 def conclude(code: ExitCode, fields: Callable[[], Fields], error: MesosctlError | None = None) -> ExitCode:
-    """Print the document of a `documented` command, if one was requested and is still owed. Returns the `code`."""
+    """Print the document if it was requested and has not been printed yet, and return `code`.
+
+    `fields` returns the command's own fields.
+    """
     if is_requested():
         _print_once(code, fields, error)
     return code
@@ -66,7 +76,10 @@ def conclude(code: ExitCode, fields: Callable[[], Fields], error: MesosctlError 
 
 @contextmanager
 def reporting_errors(fields: Callable[[], Fields]) -> Iterator[None]:
-    """Conclude with these fields if the body raises. Of nested blocks the innermost counts, since it knows most."""
+    """If the body raises, print the document with the error and these fields, and raise again.
+
+    Where such blocks are nested, the innermost one prints the document, since it knows the most.
+    """
     try:
         yield
     except (KeyboardInterrupt, click.Abort):
@@ -81,25 +94,28 @@ def reporting_errors(fields: Callable[[], Fields]) -> Iterator[None]:
 
 
 def print_error_document(error: MesosctlError) -> None:
-    """Print the common fields for a command on hosts that has failed before it had a document of its own."""
+    """Print only the envelope, for a command on hosts that has failed before it could print its own document."""
     _print_once(error.exit_code, dict, error)
 
 
 def _print_once(code: ExitCode, fields: Callable[[], Fields], error: MesosctlError | None) -> None:
+    """Print the envelope and the command's fields, unless no document is requested or one has already been printed."""
     command = click.get_current_context().meta.get(OWES_DOCUMENT)
     if not command:
         return
+
     common = {
         "action": command.meta.get(_ACTION) or command.command_path.partition(" ")[2],
         "dry_run": command.params.get("dry_run", command.info_name == "plan"),
         "result": RESULTS.get(code, "failed"),
         "error": _error_fields(error) if error else None,
     }
-    with suppress(BrokenPipeError):  # without a reader, the exit code still reports the result
+    # If the reader of the output has exited, the exit code still reports the result.
+    with suppress(BrokenPipeError):
         render(fields(), command.params["output"], document=lambda own: {**common, **own})
 
 
 def _error_fields(error: MesosctlError) -> dict[str, str]:
-    # further lines quote definitions and files, which may hold secrets
+    # Use only the first line. Further lines quote definitions and files, which may contain secrets.
     message = error.what.partition("\n")[0].removesuffix(":")
     return {"message": message, "where": error.where or "", "fix": error.fix or ""}

@@ -1,4 +1,7 @@
-"""The warning with which every command ends if a certificate that it has seen expires soon."""
+"""Prints a warning at the end of any command if a TLS certificate that it has come across expires soon.
+
+While a command runs, `transport/certificate_ends.py` records the expiry dates of the certificates that it sees.
+"""
 
 from __future__ import annotations
 
@@ -8,9 +11,12 @@ FIX = "`mesosctl status`, on a machine with the cluster's inventory, says how to
 
 
 def warn_of_expiry(command: str | None) -> None:
+    """Warn on standard error about each certificate that expires soon. `command` is the name of the one that has
+    run.
+    """
     if not (seen := certificate_ends.seen()):
         return
-    # Most clusters' commands never get here, and start faster without these.
+    # These imports are deferred because most commands see no certificate, and start faster without them.
     from datetime import UTC, datetime
 
     from mesosctl.cli.screen import echo

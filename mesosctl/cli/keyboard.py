@@ -1,7 +1,7 @@
-"""Reads a secret from the terminal in the middle of a run.
+"""Reads a password from the terminal while a command is already working on hosts.
 
-`getpass` does not do for that: the question comes from a host's thread, which Ctrl-C does not reach, and a live table
-may be on the screen.
+This is needed when an SSH login or sudo asks for one. `getpass` is not suitable there, for two reasons. The question
+comes from the worker thread of a host, which Ctrl-C does not interrupt. And a live progress table may be on the screen.
 """
 
 from __future__ import annotations
@@ -12,16 +12,21 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 
 POLL = 0.1
-"""Seconds between checks whether the run was interrupted."""
+"""The seconds between two checks of whether the run was interrupted."""
 
 Pause = Callable[[], AbstractContextManager[None]]
+"""Returns a context manager that takes a live display off the screen while a question is asked."""
 
 _turn = threading.Lock()
+"""Held while a question is asked, so that the threads of several hosts ask one after the other."""
 _pauses: list[Pause] = []
 
 
 def is_attended() -> bool:
-    """Whether somebody can answer. A background job cannot read its terminal, and nobody watches that of a CI job."""
+    """Return whether somebody is at the terminal to answer a question.
+
+    A background job cannot read from its terminal, and nobody watches the terminal of a CI job.
+    """
     try:
         return os.tcgetpgrp(0) == os.getpgrp() and not os.environ.get("CI")
     except OSError:
@@ -30,7 +35,7 @@ def is_attended() -> bool:
 
 @contextmanager
 def pausing(pause: Pause) -> Iterator[None]:
-    """While the body runs, each question is asked inside `pause`, which takes a live display off the screen."""
+    """Register `pause` while the body runs, so that every question in that time is asked inside it."""
     _pauses.append(pause)
     try:
         yield
@@ -39,18 +44,23 @@ def pausing(pause: Pause) -> Iterator[None]:
 
 
 def read_secret(prompt: str, is_interrupted: Callable[[], bool]) -> str:
-    """Ask, and return the typed line. It is empty after Ctrl-C or Ctrl-D."""
+    """Show the prompt, and return the line that the user types, without echoing it.
+
+    The result is empty after Ctrl-D, or as soon as `is_interrupted` returns True, as it does after Ctrl-C.
+    """
     import select
 
     with _turn, ExitStack() as stack:
         if is_interrupted():
             return ""
+
         for pause in reversed(_pauses):
             stack.enter_context(pause())
         terminal = stack.enter_context(open("/dev/tty", "wb", buffering=0))
         stack.enter_context(_without_echo())
         terminal.write(os.fsencode(f"{prompt}: "))
         stack.callback(terminal.write, b"\n")
+
         while not is_interrupted() and threading.main_thread().is_alive():
             if select.select([0], [], [], POLL)[0]:
                 return os.read(0, 4096).decode(errors="replace").rstrip("\r\n")
@@ -59,7 +69,10 @@ def read_secret(prompt: str, is_interrupted: Callable[[], bool]) -> str:
 
 @contextmanager
 def _without_echo() -> Iterator[None]:
-    """Also drops what was typed before the question, which would otherwise be sent as a password."""
+    """Turn off the terminal's echo while the body runs.
+
+    Anything that was typed before is discarded, because it would otherwise be sent as the password.
+    """
     import termios
 
     before, silent = termios.tcgetattr(0), termios.tcgetattr(0)

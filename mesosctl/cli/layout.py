@@ -1,4 +1,8 @@
-"""Lays out lists and tables. In a pipe every row stays one line, because scripts read it."""
+"""Lays out the lists and tables that commands print.
+
+A table that is too wide for the terminal is folded. When the output goes to a pipe, every row stays on one line,
+because scripts read it.
+"""
 
 from __future__ import annotations
 
@@ -17,14 +21,21 @@ def show_list(title: str, lines: Iterable[str]) -> None:
 
 
 def columns(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> Iterator[str]:
-    """Rows as aligned columns. If they are too wide, each continues on an indented line, because ids and fingerprints
-    are useless when cut: from the column with the index `fold`, or from the first one that does not fit."""
-    rows = [tuple(printable(cell).replace("\n", r"\n") for cell in row) for row in rows]  # no cell can forge a row
+    """Yield the lines of a table with aligned columns.
+
+    If the table is too wide, each row continues on an indented line. Cells are never cut, because that would make ids
+    and fingerprints useless. The second line begins with the first column that does not fit, or with the column at
+    index `fold` if that comes earlier.
+    """
+    # Escape control characters and line breaks, so that no cell can fake another row.
+    rows = [tuple(printable(cell).replace("\n", r"\n") for cell in row) for row in rows]
     sizes = [max(map(len, column)) + len(GAP) for column in zip(*rows, strict=True)]
+
     room = width() + len(GAP)
     fit = max(1, sum(sum(sizes[: number + 1]) <= room for number in range(len(sizes))))
     if fold and fit < len(sizes):
         fit = min(fit, fold)
+
     for row in rows:
         cells = [cell.ljust(size) for cell, size in zip(row, sizes, strict=True)]
         yield "".join(cells[:fit]).rstrip()

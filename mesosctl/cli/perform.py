@@ -1,7 +1,8 @@
-"""Performs the operations that need no SSH: those on Marathon, and those on this machine's files.
+"""Runs the operations that need no SSH: those on Marathon, and those that only write files on this machine.
 
-Operations on hosts go through `Session.perform` instead. All three ways plan, show the plan, ask, apply and show the
-result, and all show it through a view (`view.py`).
+An operation is one command's change, split into a plan and its application. The functions here make the plan, show it,
+ask for confirmation, apply it, and show the result. A "view" (`view.py`) does the printing. `Session.perform` does the
+same for operations on hosts.
 """
 
 from __future__ import annotations
@@ -13,7 +14,8 @@ from mesosctl.cli.questions import about, confirm
 from mesosctl.cli.view import MarathonView, Presenter, View
 from mesosctl.errors import ExitCode
 
-if TYPE_CHECKING:  # commands on apps must start without the code that works on hosts
+# These are imported only for type checking, so that commands on apps start without the code that works on hosts.
+if TYPE_CHECKING:
     from mesosctl.inspection.apps.connection import ClusterConnection
     from mesosctl.operations.apps import base as marathon
     from mesosctl.operations.base import P, R

@@ -1,4 +1,7 @@
-"""Everything that a command asks: confirmations and secrets. What a host asks during a login is in `keyboard`."""
+"""Asks the user at the terminal for a confirmation or a password, and fails clearly if nobody can answer.
+
+Passwords that a host asks for in the middle of an SSH login are read by `keyboard.py` instead.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ def has_terminal() -> bool:
 
 
 def require_operator(fix: str = "add --yes, or --dry-run") -> None:
-    """Raise UsageError unless someone can read a plan and confirm it."""
+    """Raise UsageError unless a person can read the plan and confirm it. `fix` is the advice in that error."""
     if not has_terminal():
         raise UsageError("confirmation needed, but standard input is not a terminal", fix=fix)
     if screen.hidden_by:
@@ -24,10 +27,15 @@ def require_operator(fix: str = "add --yes, or --dry-run") -> None:
 
 
 def confirm(question: str, answer: str = "", *, preface: str = "", declined: str = "nothing was changed") -> None:
-    """Ask for a yes, or for the word `answer`. Raises RefusedError for any other reply, and UsageError."""
+    """Ask a yes-or-no question, or require the user to type the word `answer` if that is given.
+
+    `preface` is printed first. Any other reply raises RefusedError with the message `declined`. Raises UsageError if
+    nobody can answer.
+    """
     require_operator("add --yes")
     echo(preface)
-    with redirect_stdout(screen.stream):  # with `err`, some versions of click still write a blank to standard output
+    # Redirect instead of passing `err=True`, with which some versions of click still write a space to standard output.
+    with redirect_stdout(screen.stream):
         if not answer and not click.confirm(question):
             raise RefusedError(declined)
         if answer and click.prompt(question, default="", show_default=False) != answer:
@@ -35,7 +43,7 @@ def confirm(question: str, answer: str = "", *, preface: str = "", declined: str
 
 
 def about(cluster: str, question: str) -> str:
-    """Return the question with the name of the cluster that it concerns."""
+    """Return the question, prefixed with the cluster's name unless it already mentions it."""
     words = (word.strip("?,.") for word in question.split())
     return question if cluster in words else f"Cluster {cluster}: {question}"
 

@@ -1,10 +1,11 @@
-"""Renders typed results, as text for people or as a document (JSON, YAML) for programs.
+"""Prints the output of commands: text for people, or a "document" in JSON or YAML for programs (`--output`).
 
-A command that only reads passes its result to `render`. One that changes something passes its operation and a view
-to `perform`. The modules of `output` format what several commands show.
+`echo` is the one function that prints text. While standard output carries a document or a file, `echo` hides the text
+or sends it to standard error, so callers need not know which format was chosen. `render` prints a result in the
+requested format.
 
-`echo` is the one function that prints text. It keeps the text off standard output while that carries a document or a
-file, so a view prints without asking which format was chosen.
+A command that only reads passes its result to `render` itself. A command that changes something prints through a view
+(`view.py`). The modules in `output/` format what several commands show.
 """
 
 from __future__ import annotations
@@ -22,22 +23,30 @@ from mesosctl.support.text import printable
 
 Result = TypeVar("Result")
 Fields = dict[str, object]
-"""Fields of a document. They hold no secret that the user has not asked for."""
+"""The fields of a document. They must not contain a secret that the user has not asked for."""
 
 OWES_DOCUMENT = "mesosctl.owes_document"
-"""Key in click's `meta`: the context of a command that has yet to print the requested document."""
+"""The key in click's `meta` for the context of a command that has not yet printed the requested document."""
 
 _UNBREAKABLE = r"(?<=:) mesosctl [^,;]{1,60}$| *(?:`[^`]*`|[^ ])+"
-"""What stays on one line: a command after a colon at the end of a line, or a word with its quoted commands."""
+"""Matches a piece of text that is never broken across lines.
+
+That is a mesosctl command after a colon at the end of a line, or a word, in which anything in backticks counts as part
+of the word.
+"""
 
 
 class Screen:
-    """Where text goes. Like the standard streams it belongs to the process: worker threads lack click's context."""
+    """Records where text is currently printed.
+
+    There is one instance for the whole process, as for the standard streams, because worker threads have no access to
+    click's context.
+    """
 
     is_aside = False
     """Whether text goes to standard error."""
     hidden_by = ""
-    """The format of a document that is printed instead of the text; "" if text is shown."""
+    """The format of the document that is printed instead of the text, such as "json", or "" if text is shown."""
 
     @property
     def stream(self) -> TextIO:
@@ -49,7 +58,7 @@ screen = Screen()
 
 @contextmanager
 def text_aside() -> Iterator[None]:
-    """Send text to standard error."""
+    """Send all text to standard error while the body runs."""
     before, screen.is_aside = screen.is_aside, True
     try:
         yield
@@ -59,7 +68,7 @@ def text_aside() -> Iterator[None]:
 
 @contextmanager
 def text_hidden_by(output: str) -> Iterator[None]:
-    """Leave out the text if `output`, the value of --output, asks for a document."""
+    """Hide all text while the body runs, if `output`, the value of --output, asks for a document."""
     before, screen.hidden_by = screen.hidden_by, "" if output == "text" else output
     try:
         yield
@@ -104,18 +113,25 @@ def echo(
 
 
 def width(*, err: bool = False) -> int:
-    """Return the number of characters that fit into a line of standard output, or of standard error."""
-    import shutil  # it loads three compression libraries, and most commands print no table
+    """Return how many characters fit into a line of the text's stream, or of standard error with `err`.
+
+    There is no limit if the stream is not a terminal.
+    """
+    # Imported here because it loads three compression libraries, and most commands print no table.
+    import shutil
 
     stream = sys.stderr if err else screen.stream
     return shutil.get_terminal_size((sys.maxsize, 40)).columns if stream.isatty() else sys.maxsize
 
 
 def fitted(text: str, *, err: bool = False) -> str:
-    """Return a message with its long lines broken and indented. Quoted source and diffs stay as they are."""
+    """Return a message with its long lines wrapped and indented. Lines of quoted source code and diffs are kept
+    whole.
+    """
     lines = text.split("\n")
     shown = []
     for line, following in zip(lines, [*lines[1:], ""], strict=True):
+        # A quoted source line is recognized by the caret below it, and a line of a diff by its first character.
         is_quoted = following.lstrip(" |").startswith("^") or click.unstyle(line).startswith(("+", "-"))
         depth = len(line) - len(line.lstrip(" "))
         shown.append(line if is_quoted else wrapped(line, min(depth + 2, max(depth, 4)), err=err))
@@ -123,7 +139,10 @@ def fitted(text: str, *, err: bool = False) -> str:
 
 
 def wrapped(text: str, indent: int = 2, *, err: bool = False) -> str:
-    """Return a text, which may have colours, broken at blanks. `Commands` stay whole, so that they can be copied."""
+    """Return the text wrapped at spaces to fit the terminal, with continuation lines indented by `indent`.
+
+    The text may contain colours. A command in backticks is never broken, so that it can be copied.
+    """
     room = width(err=err)
     if len(text) <= room:
         return text
@@ -147,15 +166,22 @@ def render(
     document: Callable[[Result], object],
     is_one_of_many: bool = False,
 ) -> None:
-    """Print a result in the format of --output. One of many is a line of JSON, or a document in a stream of YAML."""
+    """Print a result in the format `output`, which is the value of --output.
+
+    For text, the function `text` prints it. For JSON and YAML, the function `document` converts it to plain data. With
+    `is_one_of_many`, the result is one of a series, and is printed as a single line of JSON or as one document of a
+    YAML stream.
+    """
     if output == "text":
         text(result)
         return
+
     import json
 
     content = document(result)
     if context := click.get_current_context(silent=True):
         context.meta.pop(OWES_DOCUMENT, None)
+
     if output == "yaml":
         separator = "---\n" if is_one_of_many else ""
         click.echo(separator + yaml_text(content), nl=False)
@@ -168,17 +194,20 @@ def yaml_text(document: object) -> str:
 
     import yaml
 
-    # what JSON would make of it: tuples are lists, and members of an enumeration are texts
+    # A round trip through JSON turns tuples into lists and enum members into strings, as in the JSON output.
     plain = json.loads(json.dumps(document))
     return yaml.safe_dump(plain, sort_keys=False, allow_unicode=True, default_flow_style=None, width=100)
 
 
 def would(change: str, output: str = "text") -> ExitCode:
-    """End the dry run of a command whose plan is one sentence, such as `write inventory.yaml`."""
+    """Print "would CHANGE" for a dry run, and return the exit code for pending changes.
+
+    This is for commands whose whole plan is one phrase, such as `write inventory.yaml`.
+    """
     render(change, output, text=lambda change: echo(f"would {change}"), document=lambda change: {"would": change})
     return ExitCode.CHANGES_PENDING
 
 
 def name_cluster(name: str, source: object = "") -> None:
-    """Say which cluster a command is about to change. `source` is its inventory or its address."""
+    """Print on standard error which cluster a command is about to change. `source` is its inventory or its address."""
     echo(f"Cluster: {name} ({source})" if source else f"Cluster: {name}", err=True)

@@ -191,7 +191,7 @@ class Session(Events):
         return newest
 
     def _separate_from_namesake(self) -> None:
-        """Give the cluster its own folder for keys and passwords, if this machine knows another one of its name."""
+        """Give the cluster its own local folder for keys and passwords, if it shares its name with another cluster."""
         from mesosctl.inspection.catch_up import leave_namesake
 
         if note := leave_namesake(self.cluster):
@@ -199,7 +199,9 @@ class Session(Events):
             self.reload()
 
     def _create_context(self, cluster: Cluster) -> ClusterReader:
-        """Return the object through which an operation reaches the cluster, and this session as its `Events`."""
+        """Return the object through which an operation reaches the cluster. It reports to this session as its
+        `Events`.
+        """
         options = self.options
         if self._bundle:
             cluster = replace(cluster, bundle=self._bundle)
@@ -211,7 +213,7 @@ class Session(Events):
         )
 
     def ask_for_logins(self) -> None:
-        """Log in to the selected hosts, so that every password is asked for now, and turn later prompts off.
+        """Log in to the selected hosts, so that every password is asked for now, and then turn prompts off.
 
         This is for a command that forks, because its processes could not share the answers.
         """
@@ -247,7 +249,7 @@ class Session(Events):
             look_at_certificates(run)
 
     def status(self) -> ClusterStatus:
-        """Ask the hosts what runs on them."""
+        """Ask the hosts what runs on them. If this machine turns out to be out of date, catch up and ask again."""
         from mesosctl.inspection.status import gather, with_disasters
 
         with self.run("status") as run:
@@ -260,9 +262,9 @@ class Session(Events):
         return status
 
     def _catch_up_after_status(self, status: ClusterStatus) -> bool:
-        """Catch up if the status suggests that this machine is behind. Returns whether to ask for the status again.
+        """Catch up if the status suggests that this machine is out of date. Return whether to fetch the status again.
 
-        A colleague may have rotated the secrets, or followed a host to a new address.
+        Someone on another control machine may have rotated the cluster's secrets, or recorded a host's new address.
         """
         if status.out_of_date:
             return self.catch_up() is not None
@@ -281,6 +283,7 @@ class Session(Events):
         return display.watch(title, hosts, stages, self.options, quiet=quiet)
 
     def ran(self, report: Report, *, writes: bool) -> None:
+        """Keep the report of a finished run for the command's JSON or YAML document, if one was requested."""
         if envelope.is_requested():
             runs = self._real_run_documents if writes else self._dry_run_documents
             # The document is made now, because the operation may add later runs to this report.
@@ -297,7 +300,7 @@ class Session(Events):
 
 
 def ask_passwords(options: RunOptions) -> None:
-    """Ask now for the passwords of -k and -K, instead of when a host wants them."""
+    """Prompt for the passwords of -k and -K now, instead of later when a host needs them."""
     fix = "set it in the inventory: ssh.password or ssh.sudo_password, as env:NAME or file:PATH"
     typed = current_prompts().typed_ahead
     if options.ask_login and Purpose.LOGIN not in typed:

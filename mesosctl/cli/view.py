@@ -39,16 +39,16 @@ E = TypeVar("E")
 
 
 class View(Generic[P, R]):
-    """How one operation looks to the user. A subclass overrides only the methods that it needs.
+    """Decides how one operation is shown to the user. A subclass overrides only the methods that it needs.
 
-    Wherever `outcome` is None, the plan was not applied: this was a dry run, there was nothing to do, or (only in
-    `document`) the command has failed.
+    Wherever `outcome` is None, the plan was not applied. Either this was a dry run, or there was nothing to do, or
+    (only in `document`) the command has failed.
     """
 
     diff = False
     """Whether --diff was given."""
     needs_operator: ClassVar[bool] = False
-    """Whether the command fails at once if nobody could answer its question. Otherwise it fails after the plan."""
+    """Whether the command fails immediately if nobody could confirm it. Otherwise it fails after showing the plan."""
     yes_option: ClassVar[str] = "--yes"
     """The option that skips the question, for the message of that failure."""
 
@@ -56,7 +56,7 @@ class View(Generic[P, R]):
         """Print what will be done, or in a dry run what would be."""
 
     def show_result(self, plan: P, outcome: R | None) -> None:
-        """Print how the operation has ended. After a dry run with pending changes, the plan has said it all."""
+        """Print how the operation has ended. After a dry run with pending changes, the plan is all there is to show."""
         if outcome is not None:
             self.show_outcome(plan, outcome)
         elif not plan.pending:
@@ -73,11 +73,16 @@ class View(Generic[P, R]):
         return ExitCode.CHANGES_PENDING if plan.pending and outcome is None else ExitCode.OK
 
     def document(self, plan: P | None, outcome: R | None) -> Fields:
-        """Return the command's own fields for --output, without secrets. What it did not reach is None."""
+        """Return the command's own fields for --output, without secrets.
+
+        `plan` and `outcome` are None if the command has ended before it had them.
+        """
         return {}
 
     def refused_plan(self, refusal: RefusedError) -> P | None:
-        """Return the plan that a refusal carries. It is not shown, but the document describes it."""
+        """Return the plan that is attached to a refusal, if any. It is not printed as text, but goes into the
+        document.
+        """
         return None
 
     def close(self) -> None:
@@ -97,7 +102,7 @@ class MarathonView(View[P, R], Generic[P, E, R]):
         self.show_event(event)
 
     def is_recorded(self, event: E) -> bool:
-        """Whether `document` needs the event. Frequent reports of progress are not worth their memory."""
+        """Return whether to keep the event for `document`. Frequent progress reports are not worth the memory."""
         return True
 
     def show_event(self, event: E) -> None:
@@ -126,7 +131,9 @@ class Presenter(Generic[P, R]):
 
     @contextmanager
     def reporting_errors(self) -> Iterator[None]:
-        """If the body raises, also for Ctrl-C, print a document that says how far it came, and raise again."""
+        """If the body raises or is interrupted, print the requested document with what is known so far, and raise
+        again.
+        """
         with envelope.reporting_errors(self._collect_fields), closing(self._view):
             try:
                 yield
