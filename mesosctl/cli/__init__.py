@@ -32,7 +32,6 @@ on collecting.
 """
 
 GROUPS: dict[str, dict[str, tuple[str, str]]] = {
-    # name: (module:attribute, one line of help); a test compares the line with the command's own help
     "Try it on this machine": {
         "dev": ("local.dev:dev", "Run a cluster on this machine, without root or Docker."),
         "example": ("local.example:example", "Print an example app or inventory."),
@@ -161,8 +160,10 @@ class LazyGroup(click.Group):
             # Imported only here, so that `--help` and all valid commands start faster.
             import difflib
 
-            near = difflib.get_close_matches(args[0], COMMANDS, 1)
-            hint = f"; did you mean {near[0]}?" if near and near[0] not in DESTRUCTIVE else ""
+            close_matches = difflib.get_close_matches(args[0], COMMANDS, 1)
+            hint = (
+                f"; did you mean {close_matches[0]}?" if close_matches and close_matches[0] not in DESTRUCTIVE else ""
+            )
             ctx.fail(f"there is no command {args[0]}{hint}")
 
         # Check this before the command is imported, because most of them import fcntl, which Windows lacks.

@@ -44,8 +44,8 @@ def inventory_only_option(function: Function) -> Function:
 
     @functools.wraps(function)
     def inject(*args: Any, **kwargs: Any) -> Any:
-        named = click.get_current_context().meta.get(_META)
-        return function(*args, inventory=_inventory_path(named), **kwargs)
+        given_path = click.get_current_context().meta.get(_META)
+        return function(*args, inventory=_inventory_path(given_path), **kwargs)
 
     option = click.option(
         "-i",
@@ -60,10 +60,10 @@ def inventory_only_option(function: Function) -> Function:
     return option(inject)  # type: ignore[return-value]
 
 
-def _inventory_path(named: str | None) -> Path:
+def _inventory_path(given_path: str | None) -> Path:
     """Return the inventory's path. If there is none but `mesosctl dev` is running, add a hint to the UsageError."""
     try:
-        return find_inventory(named)
+        return find_inventory(given_path)
     except UsageError as error:
         from mesosctl import dev
 
@@ -180,9 +180,9 @@ def _as_run_options(options: dict[str, Callable[[Any], Any]]) -> Callable[[Funct
     def decorate(function: Function) -> Function:
         @functools.wraps(function)
         def inject(*args: Any, **kwargs: Any) -> Any:
-            given = RunOptions(**{name: kwargs.pop(name) for name in options})
-            with text_hidden_by(given.output):
-                return function(*args, options=given, **kwargs)
+            option_values = RunOptions(**{name: kwargs.pop(name) for name in options})
+            with text_hidden_by(option_values.output):
+                return function(*args, options=option_values, **kwargs)
 
         decorated: Any = inject
         for option in reversed(options.values()):
@@ -192,7 +192,7 @@ def _as_run_options(options: dict[str, Callable[[Any], Any]]) -> Callable[[Funct
     return decorate
 
 
-def limit_words(named: str | None, incomplete: str, *, with_stages: bool) -> list[str]:
+def limit_words(inventory: str | None, incomplete: str, *, with_stages: bool) -> list[str]:
     """Return the shell completions for --limit: the inventory's hosts, the roles, and optionally the stages.
 
     `inventory` is the path from the command line, if any. Only the part of `incomplete` after its last comma is
@@ -205,7 +205,7 @@ def limit_words(named: str | None, incomplete: str, *, with_stages: bool) -> lis
     names = [*Role, *(stage.name for stage in STAGES if with_stages)]
     # If the inventory cannot be read, complete the other names. The command itself will report the problem.
     with suppress(MesosctlError):
-        names = [host.name for host in load_inventory(find_inventory(named), require_secrets=False).hosts] + names
+        names = [host.name for host in load_inventory(find_inventory(inventory), require_secrets=False).hosts] + names
     head, comma, last = incomplete.rpartition(",")
     return [f"{head}{comma}{name}" for name in dict.fromkeys(names) if name.startswith(last)]
 

@@ -141,12 +141,12 @@ def complete_id(ctx: click.Context, param: click.Parameter, incomplete: str) -> 
     items: list[CompletionItem] = []
 
     def ask() -> None:
-        given = ctx.params
+        params = ctx.params
         # Completion stays silent about any error. The command itself will report it.
         with suppress(Exception):
-            ids = connect(given.get("url"), given.get("inventory"), given.get("user"), given.get("ca_file")).ids()
-            typed = ids if incomplete.startswith("/") else [id.removeprefix("/") for id in ids]
-            items.extend(CompletionItem(id) for id in typed if id.startswith(incomplete))
+            ids = connect(params.get("url"), params.get("inventory"), params.get("user"), params.get("ca_file")).ids()
+            candidates = ids if incomplete.startswith("/") else [id.removeprefix("/") for id in ids]
+            items.extend(CompletionItem(id) for id in candidates if id.startswith(incomplete))
 
     thread = threading.Thread(target=ask, daemon=True)
     thread.start()

@@ -45,13 +45,13 @@ def documented(action: str) -> Callable[[Callable[..., ExitCode]], Callable[...,
         as_text = functools.partial(function, output="text") if has_option else function
 
         @functools.wraps(function)
-        def command(output: str, **given: Any) -> ExitCode:
+        def command(output: str, **arguments: Any) -> ExitCode:
             if output == "text":
-                return as_text(**given)
+                return as_text(**arguments)
             context = click.get_current_context()
             context.meta.update({OWES_DOCUMENT: context, _ACTION: action})
             with text_aside(), reporting_errors(dict):
-                return conclude(as_text(**given), dict)
+                return conclude(as_text(**arguments), dict)
 
         return command if has_option else output_option(command)
 
@@ -104,7 +104,7 @@ def _print_once(code: ExitCode, fields: Callable[[], Fields], error: MesosctlErr
     if not command:
         return
 
-    common = {
+    envelope = {
         "action": command.meta.get(_ACTION) or command.command_path.partition(" ")[2],
         "dry_run": command.params.get("dry_run", command.info_name == "plan"),
         "result": RESULTS.get(code, "failed"),
@@ -112,7 +112,7 @@ def _print_once(code: ExitCode, fields: Callable[[], Fields], error: MesosctlErr
     }
     # If the reader of the output has exited, the exit code still reports the result.
     with suppress(BrokenPipeError):
-        render(fields(), command.params["output"], document=lambda own: {**common, **own})
+        render(fields(), command.params["output"], document=lambda own: {**envelope, **own})
 
 
 def _error_fields(error: MesosctlError) -> dict[str, str]:

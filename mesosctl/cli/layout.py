@@ -32,12 +32,12 @@ def columns(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> Iterato
     sizes = [max(map(len, column)) + len(GAP) for column in zip(*rows, strict=True)]
 
     room = width() + len(GAP)
-    fit = max(1, sum(sum(sizes[: number + 1]) <= room for number in range(len(sizes))))
-    if fold and fit < len(sizes):
-        fit = min(fit, fold)
+    first_line_columns = max(1, sum(sum(sizes[: number + 1]) <= room for number in range(len(sizes))))
+    if fold and first_line_columns < len(sizes):
+        first_line_columns = min(first_line_columns, fold)
 
     for row in rows:
         cells = [cell.ljust(size) for cell, size in zip(row, sizes, strict=True)]
-        yield "".join(cells[:fit]).rstrip()
-        if rest := "".join(cells[fit:]).rstrip():
+        yield "".join(cells[:first_line_columns]).rstrip()
+        if rest := "".join(cells[first_line_columns:]).rstrip():
             yield wrapped(GAP + rest)

@@ -129,13 +129,13 @@ def fitted(text: str, *, err: bool = False) -> str:
     whole.
     """
     lines = text.split("\n")
-    shown = []
+    wrapped_lines = []
     for line, following in zip(lines, [*lines[1:], ""], strict=True):
         # A quoted source line is recognized by the caret below it, and a line of a diff by its first character.
         is_quoted = following.lstrip(" |").startswith("^") or click.unstyle(line).startswith(("+", "-"))
         depth = len(line) - len(line.lstrip(" "))
-        shown.append(line if is_quoted else wrapped(line, min(depth + 2, max(depth, 4)), err=err))
-    return "\n".join(shown)
+        wrapped_lines.append(line if is_quoted else wrapped(line, min(depth + 2, max(depth, 4)), err=err))
+    return "\n".join(wrapped_lines)
 
 
 def wrapped(text: str, indent: int = 2, *, err: bool = False) -> str:

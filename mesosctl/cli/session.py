@@ -271,9 +271,9 @@ class Session(Events):
         if status.is_working or not any(host.place for host in self.cluster.hosts):
             return False
 
-        asked_at = [host.address for host in self.cluster.hosts]
+        previous_addresses = [host.address for host in self.cluster.hosts]
         self.catch_up()
-        return asked_at != [host.address for host in self.cluster.hosts]
+        return previous_addresses != [host.address for host in self.cluster.hosts]
 
     # The methods below implement `Events`. Through them, an operation reaches the terminal.
 
