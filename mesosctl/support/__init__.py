@@ -1,1 +1,1 @@
-"""The toolkit's helpers that know nothing about clusters."""
+"""General helpers for mesosctl's commands that know nothing about clusters, such as text formatting and polling."""

@@ -1,4 +1,4 @@
-"""What can be told from a name or an address without asking anybody."""
+"""Classifies host names and IP addresses by their text alone, without any DNS lookup."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ _NAMES_OF_LOOPBACK = ("localhost", "localhost4", "localhost6", "ip6-localhost")
 
 @functools.lru_cache(maxsize=4096)
 def is_address(text: str) -> bool:
-    """Whether this is an IP address, not a name."""
+    """Return whether a text is an IP address, and not a host name."""
     try:
         ipaddress.ip_address(text)
     except ValueError:
@@ -20,7 +20,7 @@ def is_address(text: str) -> bool:
 
 @functools.lru_cache(maxsize=4096)
 def is_loopback(text: str) -> bool:
-    """Whether a name or an IP address means a different machine to everyone who uses it."""
+    """Return whether a name or an IP address refers to the local machine, such as `localhost` or 127.0.0.1."""
     if is_address(text):
         return ipaddress.ip_address(text).is_loopback
     return text.lower().partition(".")[0] in _NAMES_OF_LOOPBACK

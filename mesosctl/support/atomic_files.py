@@ -1,4 +1,8 @@
-"""Writing a file on the control machine so that readers see its old content or its new content, never a part."""
+"""Replaces local files atomically, so that readers see either the old content or the new, and never a part.
+
+The new content is written to a hidden temporary file in the same folder, which is then renamed. All functions raise
+OSError if that fails.
+"""
 
 from __future__ import annotations
 
@@ -15,19 +19,22 @@ from mesosctl.shared.durable_folders import sync_folder
 
 @contextmanager
 def replacing(path: Path, *, mode: int = 0o666, sync: bool = True) -> Iterator[BinaryIO]:
-    """A new file that takes the place of `path` if the block succeeds, and is deleted otherwise. Raises OSError.
+    """Yield a new file, which replaces `path` if the block succeeds, and is deleted otherwise.
 
-    The umask applies to `mode`. With `sync`, the content is on the disk before the file is renamed, and the new
-    name before the block is left.
+    The umask applies to `mode`. With `sync`, the content is flushed to the disk before the rename, and the rename is
+    flushed before the `with` statement ends.
     """
     temporary = path.with_name(f".{path.name}.{os.urandom(4).hex()}")
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
+
     try:
-        with open(temporary, "wb", opener=lambda name, flags: descriptor) as file:  # so that it has a `name`
+        # The opener reuses the descriptor. Unlike `os.fdopen`, this gives the file object its path as `name`.
+        with open(temporary, "wb", opener=lambda name, flags: descriptor) as file:
             yield file
             if sync:
                 file.flush()
                 os.fsync(file.fileno())
+
         temporary.replace(path)
         if sync:
             sync_folder(path.parent)
@@ -38,7 +45,11 @@ def replacing(path: Path, *, mode: int = 0o666, sync: bool = True) -> Iterator[B
 
 @contextmanager
 def replacing_large(path: Path, *, mode: int) -> Iterator[BinaryIO]:
-    """The same for a file that takes long to write: it first deletes what killed writers have left of theirs."""
+    """Like `replacing`, but for a large file, whose writer may be killed and leave its temporary file behind.
+
+    Such abandoned files are deleted first. A writer holds a lock on its temporary file until the rename, to show that
+    it is still alive.
+    """
     for unfinished in path.parent.glob(f".{glob.escape(path.name)}.{'[0-9a-f]' * 8}"):
         with suppress(OSError):
             _remove_if_abandoned(unfinished)
@@ -46,13 +57,17 @@ def replacing_large(path: Path, *, mode: int) -> Iterator[BinaryIO]:
     with ExitStack() as until_renamed, replacing(path, mode=mode) as file:
         lock = os.dup(file.fileno())
         until_renamed.callback(os.close, lock)
-        with suppress(OSError):  # on a file system without locks, nothing counts as abandoned
+        # On a file system without locks, this fails for every writer, and no file is ever taken to be abandoned.
+        with suppress(OSError):
             fcntl.flock(lock, fcntl.LOCK_EX)
         yield file
 
 
 def _remove_if_abandoned(unfinished: Path) -> None:
-    """Raises OSError if its writer still has the lock. That of an empty one may be about to take it."""
+    """Delete a temporary file unless its writer still holds the lock, in which case OSError is raised.
+
+    An empty file is kept, because its writer may have just created it and be about to take the lock.
+    """
     descriptor = os.open(unfinished, os.O_RDWR | os.O_NOFOLLOW | os.O_NONBLOCK)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -63,6 +78,6 @@ def _remove_if_abandoned(unfinished: Path) -> None:
 
 
 def write_atomically(path: Path, content: str | bytes, *, mode: int = 0o666, sync: bool = True) -> None:
-    """Replace the content of a file; see `replacing`. Raises OSError."""
+    """Replace the content of a file. `mode` and `sync` are as for `replacing`."""
     with replacing(path, mode=mode, sync=sync) as file:
         file.write(content.encode() if isinstance(content, str) else content)

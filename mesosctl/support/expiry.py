@@ -1,7 +1,10 @@
-"""When the certificates on the hosts expire, and how early that is reported.
+"""Decides which of a cluster's certificates expire soon, and words the warning about them.
+
+There are three kinds of certificate: a host's own, that of the CA (`AUTHORITY`), and those with which the ingress, the
+cluster's load balancer, serves apps.
 
 This is not part of `mesosctl.model`, because every HTTP client needs it. A command that reads no inventory would
-otherwise load the declarations of all keys.
+otherwise have to load the declarations of all inventory keys.
 """
 
 from __future__ import annotations
@@ -15,15 +18,17 @@ from mesosctl.support.text import host_list, plural
 HOST, AUTHORITY, INGRESS = "host", "authority", "ingress"
 
 NOTICE = timedelta(days=90)
-"""How long before its end a certificate is reported."""
+"""How long before its expiry a certificate is reported."""
 INGRESS_NOTICE = timedelta(days=21)
-"""Certificates for the public are often valid for only 90 days."""
+"""The same for certificates of the ingress. It is shorter, because public ones are often valid for only 90 days."""
 LAST_DAYS = timedelta(days=14)
-"""How long before the end of a certificate its cluster stops being green."""
+"""How long before a certificate's expiry the cluster is no longer shown as healthy."""
 
 
 @frozen()
 class Expiry:
+    """The kind of one certificate, and when it expires."""
+
     kind: str
     """`host`, `authority` or `ingress`."""
     until: int
@@ -32,12 +37,12 @@ class Expiry:
 
 @frozen()
 class Ending:
-    """The certificates of one kind that end soon. If some have expired, only those."""
+    """The hosts on which one kind of certificate expires soon. If some have already expired, only those are listed."""
 
     kind: str
     hosts: tuple[str, ...]
     left: timedelta
-    """Until the first one ends."""
+    """The time until the first of these certificates expires. It is negative if that has already happened."""
     message: str
 
     @property
@@ -46,7 +51,7 @@ class Ending:
 
 
 def ending_soon(of_host: Mapping[str, Iterable[Expiry]], now: datetime) -> Iterator[Ending]:
-    """One for each kind of certificate that ends within its notice on any host; the authority comes first."""
+    """Yield an `Ending` for each kind of certificate that expires soon on any host, beginning with the CA."""
     for kind, subject, notice in (
         (AUTHORITY, "the certificate authority", NOTICE),
         (HOST, "the certificate", NOTICE),

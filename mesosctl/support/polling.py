@@ -1,4 +1,4 @@
-"""Waiting for a condition, and repeating a request that fails for a while."""
+"""Blocking helpers that poll for a condition, or retry a failing request, until a timeout."""
 
 from __future__ import annotations
 
@@ -14,9 +14,10 @@ Errors = tuple[type[Exception], ...]
 def wait_until(
     condition: Callable[[], Result], *, timeout: float, interval: float, ignoring: Errors = ()
 ) -> Result | None:
-    """The first true result of `condition`, or None if there is none within `timeout` seconds.
+    """Call `condition` every `interval` seconds, and return its first true result, or None after `timeout` seconds.
 
-    The last attempt ends after the timeout, so there is always one. An error in `ignoring` counts as "not yet".
+    The timeout is checked after each attempt, so the last attempt ends after it, and there is always at least one. An
+    error in `ignoring` counts as a false result.
     """
     deadline = time.monotonic() + timeout
     while True:
@@ -29,7 +30,10 @@ def wait_until(
 
 
 def retry(request: Callable[[], Result], *, on: Errors, timeout: float, interval: float) -> Result:
-    """The result of the first `request` that raises none of the errors `on`. After the timeout, its error is raised."""
+    """Call `request` until it raises none of the errors in `on`, and return its result.
+
+    After `timeout` seconds, the last such error is raised.
+    """
     deadline = time.monotonic() + timeout
     while True:
         try:

@@ -1,4 +1,7 @@
-"""Finds which of many strings occur in a text, in time that does not grow with their number."""
+"""Finds which of many strings occur in a text, without searching the text once for each of them.
+
+mesosctl uses this to find the secrets that it must mask in its output.
+"""
 
 from __future__ import annotations
 
@@ -8,8 +11,13 @@ PIECE = 8
 
 
 class Substrings:
-    """A text is cut into pieces of equal length. Wherever a long string occurs, one of these pieces begins within its
-    first `PIECE` characters and lies inside it. Shorter strings are searched one by one."""
+    """A set of strings that is indexed for finding them in texts.
+
+    A text is cut into pieces of `PIECE` characters. If a string of at least twice that length occurs in the text, one
+    of those pieces begins within the string's first `PIECE` characters and lies entirely inside it. So each long string
+    is indexed under the pieces at those offsets, and is searched for only if the text has one of them. Shorter strings
+    are searched for one by one.
+    """
 
     def __init__(self, strings: Iterable[str]) -> None:
         self._short: set[str] = set()
@@ -22,7 +30,7 @@ class Substrings:
                 self._by_piece.setdefault(string[start : start + PIECE], []).append(string)
 
     def found_in(self, text: str) -> list[str]:
-        """Return those that occur, the longest first."""
+        """Return the strings that occur in the text, the longest first."""
         pieces = {text[start : start + PIECE] for start in range(0, len(text), PIECE)}
         candidates = self._short.union(*(self._by_piece[piece] for piece in pieces if piece in self._by_piece))
         return sorted((string for string in candidates if string in text), key=len, reverse=True)

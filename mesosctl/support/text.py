@@ -1,4 +1,4 @@
-"""Reads text in the encodings that editors use, and formats text for users."""
+"""Helpers for text: decoding files that users have edited, making untrusted text safe to print, and wording lists."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _TIME_UNITS = ((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))
 
 
 class InvisibleCharacter(NamedTuple):
-    """A character that looks like a space or like nothing, as text copied from a web page or a chat has them."""
+    """A character that looks like a space or like nothing, as is common in text copied from a web page."""
 
     line: int
     column: int
@@ -26,7 +26,8 @@ class InvisibleCharacter(NamedTuple):
 
     @property
     def description(self) -> str:
-        import unicodedata  # only here: few files need it
+        # Imported here, because few files have such characters.
+        import unicodedata
 
         return f"an invisible character, U+{ord(self.character):04X} ({unicodedata.name(self.character).lower()})"
 
@@ -36,22 +37,28 @@ class InvisibleCharacter(NamedTuple):
 
 
 def decoded(data: bytes, errors: str = "strict") -> str:
-    """Decode a file: UTF-8, or UTF-16 with a byte-order mark, as Windows saves it. Raises UnicodeDecodeError."""
+    """Decode a file's content as UTF-8, or as UTF-16 if it has that byte-order mark, as files from Windows may.
+
+    Raise UnicodeDecodeError if it is neither.
+    """
     return data.decode("utf-16" if utf16(data) else "utf-8-sig", errors)
 
 
 def utf16(data: bytes) -> str:
-    """The kind of UTF-16 that a file's byte-order mark announces, "" without such a mark."""
+    """Return the UTF-16 codec that a file's byte-order mark indicates, or "" if there is no such mark."""
     return {codecs.BOM_UTF16_LE: "utf-16-le", codecs.BOM_UTF16_BE: "utf-16-be"}.get(data[:2], "")
 
 
 def read_text(path: Path) -> str:
-    """The text of a file that a user wrote, with the line ends of Unix. Raises OSError and UnicodeDecodeError."""
+    """Return the text of a file that a user wrote, with Unix line ends. Raise OSError or UnicodeDecodeError."""
     return decoded(path.read_bytes()).replace("\r\n", "\n").replace("\r", "\n")
 
 
 def invisible_characters(lines: Iterable[str], *, has_comments: bool = True) -> Iterator[InvisibleCharacter]:
-    """The first one of each line. Those in comments, which begin with `#`, are harmless."""
+    """Yield the first invisible character of each line that has one.
+
+    With `has_comments`, those after a `#` are harmless and are ignored.
+    """
     for number, line in enumerate(lines, 1):
         if line.isascii():
             continue
@@ -61,42 +68,47 @@ def invisible_characters(lines: Iterable[str], *, has_comments: bool = True) -> 
 
 
 def as_it_looks(text: str) -> str:
-    """The text that a person sees."""
+    """Return the text as a person sees it: unusual spaces become plain ones, and zero-width characters are removed."""
     return re.sub(f"[{_ZERO_WIDTH}]", "", re.sub(f"[{_SPACES}]", " ", text))
 
 
 def printable(text: str) -> str:
-    """Text from tasks, apps or servers, without what a terminal would execute. Line breaks and tabs stay.
+    """Return untrusted text, such as a task's output, without the control sequences that a terminal would execute.
 
-    Colours are dropped; any other control character is shown as its escape, so that nothing is hidden.
+    Line breaks and tabs are kept, and colour codes are dropped. Any other control character is shown as its escape, so
+    that nothing is hidden.
     """
     plain = re.sub(r"\x1b\[[0-9;]*m|\r(?=\n|$)", "", text)
-    plain = re.sub(r"[\u202a-\u202e\u2066-\u2069]", lambda match: f"\\u{ord(match[0]):04x}", plain)  # they reorder text
+    # These Unicode characters change the direction of text, and so could reorder what is shown.
+    plain = re.sub(r"[\u202a-\u202e\u2066-\u2069]", lambda match: f"\\u{ord(match[0]):04x}", plain)
     return re.sub(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]", lambda match: f"\\x{ord(match[0]):02x}", plain)
 
 
 def printable_line(text: str) -> str:
-    """The text on one line and at its own length: a control character other than a tab becomes a placeholder."""
+    """Return the text as one line of the same length, with a placeholder for each control character except tabs."""
     return "".join(c if c == "\t" or c.isprintable() else "\N{REPLACEMENT CHARACTER}" for c in text)
 
 
 def without_unprintable(text: str) -> str:
-    """The text on one line: control characters, tabs and line breaks are dropped."""
+    """Return the text as one line, without control characters, tabs and line breaks."""
     return "".join(filter(str.isprintable, text))
 
 
 def quoted_if_unprintable(name: str) -> str:
-    """A name from a host, such as that of a file, with quotes and escapes if it needs them."""
+    """Return a name from a host, such as a file name, in quotes and with escapes if it has unprintable characters."""
     return name if name.isprintable() else repr(name)
 
 
 def bracketed(address: str) -> str:
-    """An address in the form that can precede `:port`."""
+    """Return an address in the form that can be followed by `:port`, which for IPv6 is in brackets."""
     return f"[{address}]" if ":" in address else address
 
 
 def duration(seconds: float, *, tenths: bool = False) -> str:
-    """`3 s`, `1 min 40 s`, `2 h 5 min` or `7 d`: rounded to two units. With `tenths`, less than a minute is `3.2 s`."""
+    """Return a duration rounded to at most two units, such as `3 s`, `1 min 40 s`, `2 h 5 min` or `7 d`.
+
+    With `tenths`, a duration of less than a minute has one decimal, as in `3.2 s`.
+    """
     seconds = max(seconds, 0)
     if tenths and round(seconds, 1) < 60:
         return f"{seconds:.1f} s"
@@ -108,27 +120,32 @@ def duration(seconds: float, *, tenths: bool = False) -> str:
 
 
 def plural(count: int, word: str) -> str:
-    """`1 host`, `2 hosts`."""
+    """Return a count with its noun, such as `1 host` or `2 hosts`."""
     return f"{count} {word}{'' if count == 1 else 's'}"
 
 
 def either(words: Sequence[str]) -> str:
-    """`a, b or c`."""
+    """Return the words as `a, b or c`."""
     return " or ".join([", ".join(words[:-1]), words[-1]] if len(words) > 1 else words)
 
 
 def some(names: Sequence[str], kind: str) -> str:
-    """Names for a message: all of a few, the first of many with their number, e.g. `a, b, … (120 tasks)`."""
+    """Return names for a message. Of many, only the first are listed, as in `a, b, c, d, e … (120 tasks)`."""
     return ", ".join(names[:SHOWN]) + (f" … ({len(names)} {kind})" if len(names) > SHOWN else "")
 
 
 def host_list(names: Iterable[str], width: int) -> str:
-    """Names of hosts in at most about `width` characters: runs of numbers are joined (h1-h3), the rest is counted."""
+    """Return host names in about `width` characters at most.
+
+    Consecutive names are joined into ranges such as `h1-h3`. If that is still too long, the list is cut off and ends
+    with the number of hosts.
+    """
     names = list(names)
     parts = host_ranges(names)
     text = ", ".join(parts)
     if len(text) <= width or len(parts) == 1:
         return text
+
     kept: list[str] = []
     for part in parts:
         if kept and len(", ".join([*kept, part])) > width - 16:
@@ -138,7 +155,7 @@ def host_list(names: Iterable[str], width: int) -> str:
 
 
 def versions_text(versions: Mapping[str, str]) -> str:
-    """The version that all hosts have, or which hosts have which: `0.1.0 on h1; 0.2.0 on h2, h3`."""
+    """Return the version that all hosts have, or else which hosts have which: `0.1.0 on h1; 0.2.0 on h2, h3`."""
     hosts: dict[str, list[str]] = {}
     for name, version in versions.items():
         hosts.setdefault(version, []).append(name)
@@ -148,11 +165,13 @@ def versions_text(versions: Mapping[str, str]) -> str:
 
 
 def host_ranges(names: Sequence[str]) -> list[str]:
-    """The names, with each run of numbers as one word: `h1-h3`, `10.0.0.1-3`."""
-    runs: list[tuple[str, str, str]] = []  # first name, last name, and the part before their numbers
+    """Return the names, with each run of consecutively numbered ones joined into a range: `h1-h3`, `10.0.0.1-3`."""
+    # Each run has its first name, its last name, and the part before their numbers.
+    runs: list[tuple[str, str, str]] = []
     for name in names:
         match = re.fullmatch(r"(.*?)(\d+)(\D*)", name)
         previous = re.fullmatch(r"(.*?)(\d+)(\D*)", runs[-1][1]) if runs else None
+
         if (
             match
             and previous
@@ -163,11 +182,12 @@ def host_ranges(names: Sequence[str]) -> list[str]:
             runs[-1] = (runs[-1][0], name, match[1])
         else:
             runs.append((name, name, ""))
+
     return [first if first == last else _range(first, last) for first, last, _ in runs]
 
 
 def _range(first: str, last: str) -> str:
-    """`h1-h3`, or `10.0.0.1-3` and `node[1:3].corp` as an inventory writes them."""
+    """Return a range of names as `h1-h3`, or in the inventory's notations `10.0.0.1-3` and `node[1:3].corp`."""
     start, end = (re.fullmatch(r"(.*?)(\d+)(\D+)", name) for name in (first, last))
     if start and end:
         return f"{start[1]}[{start[2]}:{end[2]}]{start[3]}"
@@ -177,4 +197,5 @@ def _range(first: str, last: str) -> str:
 
 
 def _follows(before: str, after: str) -> bool:
+    """Return whether the number `after` is the next one after `before`, with the same padding with zeros."""
     return int(after) == int(before) + 1 and (len(after) == len(before) or not before.startswith("0"))

@@ -1,4 +1,9 @@
-"""Combines the surveys of the hosts: the roles of each, further hosts of the cluster, and its settings."""
+"""Drafts an inventory for a cluster that was set up by hand, for `mesosctl init --from`.
+
+The input is a "survey" of each host that the operator has listed: its running services and configuration files. From
+these, `draft_inventory` derives each host's name and roles, further hosts that the listed ones refer to, and the
+cluster's settings. Whatever the inventory cannot express becomes a "remark" for the operator.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +29,7 @@ PROGRAMS = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent", Role.MARATHO
 
 
 class Read(NamedTuple):
-    """A surveyed host."""
+    """A host from the command line, with the survey that was read from it."""
 
     target: GivenHost
     named: bool
@@ -34,7 +39,7 @@ class Read(NamedTuple):
 
 @dataclass
 class Other:
-    """A host that was not surveyed, but that other hosts mention."""
+    """A host that was not surveyed, but that the configuration of the surveyed hosts refers to."""
 
     address: str
     name: str = ""
@@ -43,13 +48,15 @@ class Other:
 
 
 def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = None) -> tuple[Draft, list[Other]]:
-    """The keys of the inventory, and the hosts that were not read. `name` is the cluster's, if the operator gave one.
+    """Return the draft of the inventory, and the hosts in it that were not surveyed.
 
-    Raises MesosctlError if the hosts run nothing that belongs to a cluster.
+    `name` is the cluster's name and `key_file` the SSH key, if the operator gave them. Raise MesosctlError if no host
+    runs ZooKeeper, Mesos or Marathon.
     """
     draft = Draft()
     surveys: dict[str, Survey] = {}
     by_role: dict[Role, dict[str, Mapping[str, str]]] = {role: {} for role in PROGRAMS}
+
     user, port = usual_login([host.target for host in hosts])
     draft.values["ssh"] = {
         "user": user,
@@ -57,17 +64,21 @@ def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = No
         **({"sudo": True} if user != "root" else {}),
         **({"key": str(key_file)} if key_file else {}),
     }
+
     registered = _registered_agents(hosts)
     for host in hosts:
         programs = _programs(host, draft)
         if not programs and not host.survey.zookeeper:
             draft.remark(host.target.address, "it runs neither ZooKeeper nor Mesos nor Marathon, and is left out")
             continue
+
         chosen = _name(host, programs.get(Role.AGENT), registered, draft)
         surveys[chosen] = host.survey
         for role, settings in programs.items():
             by_role[role][chosen] = settings
         draft.hosts[chosen] = _host(host, programs, draft)
+
+        # If the cluster knows the host by another address than the operator does, SSH keeps using the operator's.
         reached_at = {} if draft.hosts[chosen]["address"] == host.target.address else {"address": host.target.address}
         if ssh := {**reached_at, **own_login(host.target, user, port)}:
             draft.hosts[chosen]["ssh"] = ssh
@@ -76,6 +87,7 @@ def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = No
             "no ZooKeeper, Mesos or Marathon was found on these hosts",
             fix="for new hosts, leave out --from: mesosctl init HOST...",
         )
+
     others = _others(surveys, by_role, draft)
     _settings(surveys, by_role, name, draft)
     _known_names(hosts, by_role[Role.AGENT], registered, draft)
@@ -83,7 +95,10 @@ def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = No
 
 
 def _registered_agents(hosts: Sequence[Read]) -> dict[str, str]:
-    """The names of the agents by their addresses. One that has registered from loopback is on its master's host."""
+    """Return the names under which agents are registered with the master, by their addresses.
+
+    An agent that has registered from a loopback address runs on the master's own host.
+    """
     registered: dict[str, str] = {}
     for host in hosts:
         for address, name in host.survey.agents.items():
@@ -93,7 +108,10 @@ def _registered_agents(hosts: Sequence[Read]) -> dict[str, str]:
 
 
 def _programs(host: Read, draft: Draft) -> dict[Role, Mapping[str, str]]:
-    """The flags of a host's programs. Stopped programs count only if no other program of Mesos runs."""
+    """Return the flags of a host's master, agent and Marathon, by role.
+
+    If any of these three is running, the stopped ones are left out. Otherwise all that are configured count.
+    """
     survey = host.survey
     running = {process.program for process in survey.processes}
     by_role: dict[Role, Mapping[str, str]] = {}
@@ -110,8 +128,11 @@ def _programs(host: Read, draft: Draft) -> dict[Role, Mapping[str, str]]:
 
 
 def _name(host: Read, agent: Mapping[str, str] | None, registered: Mapping[str, str], draft: Draft) -> str:
-    """The host's name. An agent keeps the name that it is registered with, because another name would make it a new
-    agent."""
+    """Return the host's name in the inventory: the one that the operator gave, or else its host name.
+
+    An agent keeps the name under which it is registered, because another name would make it a new agent. `agent` has
+    the flags of the host's agent, if any. A name that is invalid or already taken is replaced.
+    """
     own = host.target.name if host.named else host.survey.hostname
     if agent is not None:
         known = next((registered[address] for address in host.survey.addresses if address in registered), "")
@@ -120,6 +141,7 @@ def _name(host: Read, agent: Mapping[str, str] | None, registered: Mapping[str, 
             if host.named:
                 draft.remark(own, f"its agent is registered as {known}, so that is its name in the inventory")
             own = known
+
     try:
         form.HOST_NAME.parse(own)
     except Wrong:
@@ -128,7 +150,9 @@ def _name(host: Read, agent: Mapping[str, str] | None, registered: Mapping[str, 
 
 
 def _host(host: Read, programs: Mapping[Role, object], draft: Draft) -> dict[str, Any]:
-    """The keys of a host. Its address is the one that the other servers use."""
+    """Return a host's entry in `hosts`. Its address is the one by which ZooKeeper's ensemble knows it, if there is
+    one.
+    """
     survey, target = host.survey, host.target
     roles = [Role.ZOOKEEPER] if survey.zookeeper else []
     keys: dict[str, Any] = {"address": target.address, "roles": (*roles, *programs)}
@@ -138,6 +162,7 @@ def _host(host: Read, programs: Mapping[Role, object], draft: Draft) -> dict[str
         peer = zookeeper.peers(survey).get(number)
         if peer and _is_address(peer.address) and peer.address in survey.addresses:
             keys["address"] = peer.address
+
     if Role.AGENT in programs and survey.addresses and any(map(is_loopback, survey.agents)):
         keys["flags"] = _still_on_loopback(keys["address"], survey)
     if keys["address"] != target.address:
@@ -146,7 +171,10 @@ def _host(host: Read, programs: Mapping[Role, object], draft: Draft) -> dict[str
 
 
 def _still_on_loopback(address: str, survey: Survey) -> dict[str, str]:
-    """Running executors know such an agent as 127.0.1.1, and would end if it listened only on the host's address."""
+    """Return the flags for an agent that has registered from a loopback address.
+
+    Its running executors know it as 127.0.1.1, and would exit if it listened only on the host's address.
+    """
     return {"ip": "0.0.0.0", "advertise_ip": address if address in survey.addresses else survey.addresses[0]}
 
 
@@ -160,7 +188,7 @@ def _is_address(text: str) -> bool:
 def _others(
     surveys: Mapping[str, Survey], by_role: Mapping[Role, Mapping[str, Mapping[str, str]]], draft: Draft
 ) -> list[Other]:
-    """Add the hosts of the cluster that were not read, if their roles are known from the others."""
+    """Add the hosts that the surveyed ones refer to, with the roles that follow from that, and return them."""
     known = {name for survey in surveys.values() for name in survey.names()}
     known |= {str(keys["address"]) for keys in draft.hosts.values()}
     by_address: dict[str, Other] = {}
@@ -171,6 +199,7 @@ def _others(
         other.roles.add(role)
         other.zookeeper_id = other.zookeeper_id or number
         other.name = other.name or name
+
     _more_masters(by_address, by_role[Role.MASTER], draft)
     for other in by_address.values():
         named = next((name for survey in surveys.values() if (name := _looked_up(survey, other.address))), "")
@@ -187,7 +216,7 @@ def _others(
 
 
 def _free_id(draft: Draft, other: Other) -> int:
-    """A free id for a server whose own id is unknown."""
+    """Return an unused id for a ZooKeeper server whose real id is unknown, and remark that it is a guess."""
     used = {keys.get("zookeeper_id") for keys in draft.hosts.values()}
     draft.remark(other.address, "its zookeeper_id is a guess: compare it with the myid in its data directory")
     return next(number for number in range(1, 257) if number not in used)
@@ -196,7 +225,11 @@ def _free_id(draft: Draft, other: Other) -> int:
 def _mentioned(
     surveys: Mapping[str, Survey], by_role: Mapping[Role, Mapping[str, Mapping[str, str]]]
 ) -> Iterator[tuple[str, Role, int | None, str]]:
-    """The servers that the hosts mention: address, role, id and name."""
+    """Yield (address, role, ZooKeeper id or None, name or "") for each host that the surveyed hosts refer to.
+
+    The sources are zoo.cfg, the master's registered agents, the files `masters`, `slaves` and `agents` with which
+    Mesos' scripts start a cluster, and the zk:// addresses in flags.
+    """
     for survey in surveys.values():
         for number, peer in zookeeper.peers(survey).items():
             yield peer.address.strip("[]"), Role.ZOOKEEPER, number, ""
@@ -215,7 +248,10 @@ def _mentioned(
 
 
 def _more_masters(others: Mapping[str, Other], masters: Mapping[str, Mapping[str, str]], draft: Draft) -> None:
-    """Find more masters if the quorum implies them. Usually they run on the hosts with ZooKeeper."""
+    """If the quorum implies more masters than are known, give that role to unsurveyed ZooKeeper servers.
+
+    That is where masters usually run.
+    """
     quorum = max((int(flags["quorum"]) for flags in masters.values() if flags.get("quorum", "").isdecimal()), default=1)
     count = len(masters) + sum(Role.MASTER in other.roles for other in others.values())
     for other in others.values():
@@ -241,15 +277,19 @@ def _settings(
     name: str | None,
     draft: Draft,
 ) -> None:
+    """Set the cluster's name and its settings for the proxy, SELinux, ZooKeeper, Mesos and Marathon in the draft."""
     masters, agents, marathons = (by_role[role] for role in PROGRAMS)
     shown = next((flags["cluster"] for flags in masters.values() if flags.get("cluster")), "")
     draft.values["name"] = name or _cluster_name(shown) or "mesos"
+
     proxy.describe(surveys, draft)
     _selinux(surveys, draft)
     zookeeper.describe({host: survey for host, survey in surveys.items() if survey.zookeeper}, draft)
+
     draft.values["distribution"] = "preinstalled"
     if prefixes := Counter(surveys[host].prefix for host in (*masters, *agents) if surveys[host].prefix):
         draft.set(("mesos", "prefix"), prefixes.most_common(1)[0][0])
+
     if masters:
         mesos.masters(masters, surveys, draft)
         if draft.values.get("mesos", {}).get("cluster") == draft.values["name"]:
@@ -261,7 +301,7 @@ def _settings(
 
 
 def _cluster_name(text: str) -> str:
-    """The name that the masters show, if it is valid as a cluster's name."""
+    """Return the text as a cluster's name, or "" if it is not valid as one."""
     try:
         return str(form.CLUSTER_NAME.parse(text)) if text else ""
     except Wrong:
@@ -269,7 +309,7 @@ def _cluster_name(text: str) -> str:
 
 
 def _selinux(surveys: Mapping[str, Survey], draft: Draft) -> None:
-    """The mode that all hosts with SELinux have; otherwise it stays as it is."""
+    """Set `selinux` to the mode that all hosts have, both now and after a reboot, or else to `unmanaged`."""
     configured = (
         line.removeprefix("SELINUX=").strip()
         for survey in surveys.values()
@@ -288,7 +328,10 @@ def _selinux(surveys: Mapping[str, Survey], draft: Draft) -> None:
 def _known_names(
     hosts: Sequence[Read], agents: Mapping[str, Mapping[str, str]], registered: Mapping[str, str], draft: Draft
 ) -> None:
-    """Agents that are registered by address keep their addresses as names if no names are written into /etc/hosts."""
+    """Set `hosts_file: false` if all agents are registered under IP addresses instead of names.
+
+    They keep those addresses as their names only if mesosctl writes no names into /etc/hosts.
+    """
     names = [
         registered.get(str(draft.hosts[host]["address"])) or flags.get("hostname", "") for host, flags in agents.items()
     ]

@@ -1,4 +1,8 @@
-"""Turns the hosts' surveys into keys of an inventory, with remarks about differences."""
+"""The draft of an inventory that `mesosctl init --from` builds from the hosts of a cluster that was set up by hand.
+
+The other modules of this package fill in a `Draft`. Besides the inventory's keys, it collects "remarks", which tell the
+operator what the hosts have that the inventory does not express, and the secrets that the operator must provide.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ class Remark(NamedTuple):
     """A difference between a host and the inventory."""
 
     where: str
-    """The host, "" for all."""
+    """The host that it applies to, or "" if it applies to all."""
     what: str
 
 
@@ -29,12 +33,12 @@ class NeededSecret(NamedTuple):
 
     variable: str
     what: str
-    """What it is, and where the hosts have it."""
+    """What the secret is, and on which hosts it can be found."""
 
 
 @dataclass
 class Draft:
-    """The keys of an inventory in progress."""
+    """An inventory that is being built, as plain dictionaries."""
 
     values: dict[str, Any] = field(default_factory=dict)
     """The keys outside of `hosts`, nested as in the inventory."""
@@ -42,7 +46,7 @@ class Draft:
     """The keys of each host, by its name."""
     remarks: list[Remark] = field(default_factory=list)
     secrets: dict[str, NeededSecret] = field(default_factory=dict)
-    """By variable."""
+    """The secrets that the inventory refers to, by their environment variable."""
 
     def remark(self, where: str, what: str) -> None:
         self.remarks.append(Remark(where, what))
@@ -58,7 +62,7 @@ class Draft:
         return [f"{some(hosts, 'hosts')}: {what}" if hosts else what for what, hosts in groups.items()]
 
     def set(self, place: Place, value: Any) -> None:
-        """Set a key, unless that is its default."""
+        """Set a key, unless the value is that key's default."""
         if default(place) == value:
             return
         section = self.values
@@ -67,18 +71,25 @@ class Draft:
         section[place[-1]] = value
 
     def secret(self, variable: str, what: str) -> str:
-        """Refer to a secret of the hosts. The inventory never contains the secret itself."""
+        """Record a secret that the operator must provide in a variable, and return the reference for the inventory.
+
+        The inventory never contains the secret itself.
+        """
         self.secrets.setdefault(variable, NeededSecret(variable, what))
         return f"env:{variable}"
 
     def agree(self, by_host: Mapping[str, Mapping[str, str]], what: str) -> dict[str, str]:
-        """The settings that most hosts have. The other hosts get a remark about `what`, a service or a file."""
+        """Return for each setting the value that most hosts have, and add a remark for each host that differs.
+
+        A setting that most hosts lack is left out. `what` is the service or file that the remarks name.
+        """
         agreed: dict[str, str] = {}
         for name in dict.fromkeys(name for settings in by_host.values() for name in settings):
             values = {host: settings.get(name) for host, settings in by_host.items()}
             common, _ = Counter(values.values()).most_common()[0]
             if common is not None:
                 agreed[name] = common
+
             is_secret = any(holds_secret(name, value) for value in values.values() if value)
             for host, value in values.items():
                 if value != common:
@@ -88,20 +99,20 @@ class Draft:
 
 
 def _difference(name: str, value: str | None, common: str | None) -> str:
-    """How a host's setting differs from that of most hosts. None: it is not set."""
+    """Return how a host's value of a setting differs from that of most hosts. None means that it is not set."""
     here = f"no {name}" if value is None else f"{name} {value}"
     elsewhere = f"no {name}" if common is None else f"{name} {common}"
     return f"{here}, the others have {elsewhere}"
 
 
 def default(place: Place) -> Any:
-    """The default of a key; None if there is none, or no such key."""
+    """Return the default of a key, or None if it has none or there is no such key."""
     section = _section(place[:-1])
     return section.keys[place[-1]].default if section and place[-1] in section.keys else None
 
 
 def keys_of(place: Place) -> list[str]:
-    """The keys of a section in the order of the documentation, or none if the section has free names."""
+    """Return the keys of a section in the order of the documentation, or none for a mapping with free names."""
     section = _section(place)
     return list(section.keys) if section else []
 
@@ -117,5 +128,5 @@ def _section(place: Place) -> Section | None:
 
 
 def plain(text: str) -> int | str:
-    """A numeric text as a number, which needs no quotes in YAML."""
+    """Return a text of digits as an integer, which needs no quotes in YAML, and any other text unchanged."""
     return int(text) if text.isdecimal() and str(int(text)) == text else text

@@ -1,4 +1,8 @@
-"""Reaches the hosts of a cluster that has no inventory yet."""
+"""Connects to the hosts of a cluster that has no inventory yet, for `mesosctl init --from`.
+
+The SSH code needs a `Cluster`, so a provisional one is made from the hosts on the command line. It is used to "survey"
+the hosts, that is, to read their services and configuration.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +22,10 @@ from mesosctl.transport.ssh import SshTransport
 
 
 def store_keys(cluster: DeclaredCluster, unread: Collection[str]) -> list[str]:
-    """Store the host keys that this user or machine knows, as `hosts trust` does: they are installed on the hosts.
+    """Store the SSH host keys that this user or machine already knows in the cluster's state, as `hosts trust` does.
 
-    Returns the names of the hosts whose keys are not known. Those that were not read are not contacted.
+    They must be stored there because they are installed on the hosts. The hosts in `unread`, which were not surveyed,
+    are not contacted. Return the names of the hosts whose keys are not known.
     """
     findings = scan(cluster, [host for host in cluster.hosts if host.name not in unread])
     store(cluster, [finding for finding in findings if finding.state is State.KNOWN and not finding.pinned])
@@ -30,7 +35,7 @@ def store_keys(cluster: DeclaredCluster, unread: Collection[str]) -> list[str]:
 
 
 def provisional_cluster(name: str, given: Sequence[GivenHost], key_file: Path | None, path: Path) -> Cluster:
-    """The cluster of the new inventory, to connect to its hosts."""
+    """Return a cluster of these hosts with default roles, which serves only to connect to them."""
     loaded = read_bytes(initial(name, given, key_file=key_file).encode(), path, require_secrets=False)
     if loaded.cluster is None:
         raise RefusedError("; ".join(problem.message for problem in loaded.errors))
@@ -38,7 +43,10 @@ def provisional_cluster(name: str, given: Sequence[GivenHost], key_file: Path | 
 
 
 def survey_hosts(cluster: Cluster, listener: ReportListener) -> tuple[Mapping[str, Survey], Report]:
-    """Read the hosts. Returns the report, also after Ctrl-C."""
+    """Survey the hosts, and return the surveys by host name with the report of the run.
+
+    After Ctrl-C there are no surveys, and the report is marked as interrupted.
+    """
     surveys: dict[str, Survey] = {}
     run = Run(cluster, SshTransport(cluster), action="init", listener=listener)
     try:
@@ -46,6 +54,8 @@ def survey_hosts(cluster: Cluster, listener: ReportListener) -> tuple[Mapping[st
             surveys = survey(run)
     except KeyboardInterrupt:
         run.report.interrupted = True
+
+    # The usual advice for an unknown host key needs an inventory, which does not exist yet.
     for host in run.report.hosts.values():
         if host.failure and host.failure.cause == "host-key-unknown":
             fix = "log in once with ssh, and compare the fingerprint that it shows; then run this again"

@@ -1,7 +1,8 @@
-"""Finds the flags of Mesos' and Marathon's programs on hosts that were set up by hand.
+"""Finds the flags of a Mesos master, a Mesos agent or Marathon on a host that was set up by hand.
 
-A running process has them on its command line and in its environment. Those of a stopped program are in the guide's
-environment files, or where Mesosphere's packages expect them: /etc/default, and a folder with a file for each flag.
+The input is a `Survey`, which has the host's processes and configuration files. A running program has its flags on its
+command line and in its environment. For a stopped program, they are in the `-env.sh` files of Mesos' install guide, or
+where Mesosphere's packages expect them: in /etc/default, and in a folder with one file for each flag.
 """
 
 from __future__ import annotations
@@ -31,53 +32,63 @@ FILES = {
     ),
     "marathon": ("/etc/default/marathon",),
 }
-"""Files of variables; a later one wins."""
+"""The shell files that set each program's variables. A later file overrides an earlier one."""
 FOLDERS = {
     "mesos-master": ("/etc/mesos-master/",),
     "mesos-agent": ("/etc/mesos-slave/", "/etc/mesos-agent/"),
     "marathon": ("/etc/marathon/conf/",),
 }
-"""Folders with a file for each flag, named as the flag; `?name` and `?no-name` are switches."""
+"""The folders that have one file for each flag, named after it. Files named `?name` and `?no-name` are switches."""
 PREFIX = {"mesos-master": "MESOS_", "mesos-agent": "MESOS_", "marathon": "MARATHON_"}
 NO_FLAGS = {"native_library", "native_java_library", "home", "app_jar", "args", "log_level", "jar"}
-"""Variables with the prefix that are not flags."""
+"""Variables that have a program's prefix, but are not flags."""
 MESOSPHERE = {"LOGS": "log_dir", "PORT": "port", "IP": "ip", "CLUSTER": "cluster", "ISOLATION": "isolation"}
 """Variables of /etc/default that the start scripts of Mesosphere and Clusterd turn into flags."""
 SHORT = {"ip": "LIBPROCESS_IP", "port": "LIBPROCESS_PORT"}
+"""Flags of Mesos that can also be set by a variable of libprocess."""
 
 
 def flags(survey: Survey, program: str) -> dict[str, str] | None:
-    """The flags of a program by name, "" for a switch of Marathon; None if the host does not have the program."""
+    """Return a program's flags by name, or None if the program is neither running nor configured on the host.
+
+    A switch of Marathon has the value "".
+    """
     process = survey.process(program)
     if process:
         return _of_variables(process.environment, program) | _of_words(process.arguments, program)
+
     configured: dict[str, str] = {}
     there = False
     for path in FILES[program]:
         if path in survey.files:
             there = there or path.endswith("-env.sh")
             configured |= _of_variables(_sourced(survey.files[path]), program)
+
     for folder in FOLDERS[program]:
         for path, content in survey.files.items():
             if path.startswith(folder):
-                # packages create these folders on every host
+                # Packages create these folders on every host, so they count only if the program starts at boot.
                 there = there or survey.starts_at_boot(program)
                 name, value = path.removeprefix(folder), content.strip()
                 kind, _, item = name.partition("/")
-                if item:  # a file for each attribute or resource
+                # A subfolder has one file for each attribute or resource.
+                if item:
                     configured[kind] = ";".join(filter(None, (configured.get(kind), f"{item}:{value}")))
                 else:
                     configured |= _of_words(
                         [f"--{name[1:]}"] if name.startswith("?") else [f"--{name}={value}"], program
                     )
+
     if there and program != "marathon" and not {"zk", "master"} & configured.keys():
-        url = survey.files.get("/etc/mesos/zk", "").strip()  # Mesosphere's start script reads it
+        # Mesosphere's start script reads the ZooKeeper address from this file.
+        url = survey.files.get("/etc/mesos/zk", "").strip()
         if url:
             configured["zk" if program == "mesos-master" else "master"] = url
     return configured if there else None
 
 
 def _of_variables(environment: Mapping[str, str], program: str) -> dict[str, str]:
+    """Return the flags that a program's environment variables set, such as `work_dir` for MESOS_WORK_DIR."""
     prefix, values = PREFIX[program], {}
     for flag, variable in SHORT.items():
         if variable in environment and program != "marathon":
@@ -93,13 +104,17 @@ def _of_variables(environment: Mapping[str, str], program: str) -> dict[str, str
 
 
 def _of_words(arguments: Sequence[str], program: str) -> dict[str, str]:
-    """Parse the flags of a command line. Those of Marathon may have their value in the next word."""
+    """Return the flags on a command line.
+
+    For Mesos, `--name` means true and `--no-name` false. For Marathon, the value may be in the next word.
+    """
     values: dict[str, str] = {}
     words = [word for word in arguments if word]
     for index, word in enumerate(words):
         match = re.fullmatch(r"--([A-Za-z][\w-]*)(?:=(.*))?", word, re.DOTALL)
         if not match:
             continue
+
         name, value = match[1], match[2]
         if value is not None:
             values[name] = value
@@ -114,7 +129,7 @@ def _of_words(arguments: Sequence[str], program: str) -> dict[str, str]:
 
 
 def _sourced(text: str) -> dict[str, str]:
-    """The variables that a shell file sets, as far as they can be read without running it."""
+    """Return the variables that a shell file sets, as far as that can be told without running it."""
     lines: list[str] = []
     for line in text.splitlines():
         try:
@@ -122,7 +137,9 @@ def _sourced(text: str) -> dict[str, str]:
         except ValueError:
             continue
         lines += _assignments(words)
+
     assigned = variables(lines)
+    # Expand the references to other variables of the file.
     for name, value in assigned.items():
         assigned[name] = re.sub(r"\$\{?(\w+)\}?", lambda match: assigned.get(match[1], match[0]), value)
     return assigned

@@ -1,4 +1,8 @@
-"""Writes an inventory for a cluster that was set up by hand."""
+"""Formats the `Draft` that `mesosctl init --from` has read from a cluster's hosts as the YAML of an inventory.
+
+Each top-level key gets its description as a comment. The draft's remarks, which say what the hosts have that the
+inventory does not express, are listed at the end.
+"""
 
 from __future__ import annotations
 
@@ -19,13 +23,14 @@ What is not here has its default; `mesosctl schema` has all keys. See what mesos
 """
 
 Line = tuple[Place, str]
-"""A line, and the key that it sets."""
+"""The path of the key that a line sets, and the line. The path is empty for a comment or a blank line."""
 
 
 def text(draft: Draft, others: Sequence[Other], path: Path) -> str:
-    """The inventory. Keys that `validate` would reject are left out, with a remark that says why.
+    """Return the text of a valid inventory. `others` are the hosts that were not surveyed.
 
-    Raises MesosctlError if nothing valid is left.
+    The text is validated. A key that causes an error is removed from the draft, with a remark that says why, until no
+    error remains. Raise MesosctlError if the error is in a key that cannot be left out.
     """
     while True:
         lines = list(_lines(draft, others))
@@ -33,12 +38,14 @@ def text(draft: Draft, others: Sequence[Other], path: Path) -> str:
         errors = read_bytes(content.encode(), path, require_secrets=False).errors
         if not errors:
             return content + _remarks(draft)
+
         place = lines[errors[0].line - 1][0] if 0 < errors[0].line <= len(lines) else ()
         if len(place) < 2 or (place[0] == "hosts" and place[2:] in ((), ("address",), ("roles",))):
             raise MesosctlError(
                 f"these hosts do not yield a valid inventory: {errors[0].message}",
                 fix="list all hosts of the cluster: mesosctl init --from HOST...",
             )
+
         expected = f", expected {errors[0].expected}" if errors[0].expected else ""
         draft.remark("", f"{'.'.join(place)} cannot be taken over from the hosts: {errors[0].message}{expected}")
         _remove(draft, place)
@@ -52,18 +59,22 @@ def _remove(draft: Draft, place: Place) -> None:
 
 
 def _lines(draft: Draft, others: Sequence[Other]) -> Iterator[Line]:
+    """Yield the lines of the inventory, with the top-level keys in the order of the documentation."""
     yield from (((), f"# {line}") for line in HEAD.splitlines())
     values = {**draft.values, "hosts": draft.hosts}
     unread = {other.name for other in others}
+
     for key in INVENTORY.keys.values():
         value = values.get(key.name)
         if value is None or value == {}:
             continue
+
         yield (), ""
         yield from (((), line) for line in comment(key.doc, ""))
         if key.name != "hosts":
             yield from _key((key.name,), value, "")
             continue
+
         yield ("hosts",), "hosts:"
         for name, keys in draft.hosts.items():
             if name in unread:
@@ -72,6 +83,7 @@ def _lines(draft: Draft, others: Sequence[Other]) -> Iterator[Line]:
 
 
 def _key(place: Place, value: Any, indent: str) -> Iterator[Line]:
+    """Yield the lines of one key. The keys of a section are in the order of the documentation."""
     if not isinstance(value, Mapping):
         yield place, f"{indent}{flow(place[-1])}: {flow(value)}"
         return

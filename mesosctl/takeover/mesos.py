@@ -1,4 +1,8 @@
-"""Derives the inventory's keys for masters, agents and Marathons that were set up by hand from their flags."""
+"""Translates the flags of masters, agents and Marathons that were set up by hand into keys of an inventory.
+
+This is part of `mesosctl init --from`. The keys are set in a `Draft`. An inventory has one value of a flag for all
+hosts, so the most common one is chosen. A host that differs gets a "remark", which is a note for the operator.
+"""
 
 from __future__ import annotations
 
@@ -26,17 +30,17 @@ OF_HOST = {"hostname", "ip", "advertise_ip", "hostname_lookup", "quiet", "http_a
 
 
 class Election(NamedTuple):
-    """A zk:// address: where masters are elected, or Marathon keeps its state."""
+    """The parts of a zk:// address, which says where masters are elected or where Marathon keeps its state."""
 
     servers: tuple[str, ...]
-    """ADDRESS:PORT each."""
+    """Each server as ADDRESS:PORT."""
     path: str
     username: str
     has_password: bool
 
 
 def election(url: str) -> Election | None:
-    """The parts of a zk:// address; None for any other text."""
+    """Return the parts of a zk:// address, or None for any other text."""
     match = re.fullmatch(r"zk://(?:([^/@:]*)(?::([^/@]*))?@)?([^/@]+)(/.*)?", url.strip())
     if not match:
         return None
@@ -44,13 +48,15 @@ def election(url: str) -> Election | None:
 
 
 def url_of(survey: Survey, flags: Mapping[str, str]) -> str:
-    """The address at which a program finds the leading master, also if its flag names a file."""
+    """Return the address in a program's flag `zk` or `master`. If the flag is a file:// path, return that file's
+    text.
+    """
     value = flags.get("zk") or flags.get("master", "")
     return survey.files.get(value.removeprefix("file://"), "").strip() if value.startswith("file://") else value
 
 
 def masters(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None:
-    """Sets the keys below `mesos` that masters have."""
+    """Set the keys below `mesos` that follow from the masters' flags. A quorum that is the default is left out."""
     agreed = draft.agree(_known(by_host, "mesos-master", draft), "mesos-master")
     _elected(agreed.pop("zk", ""), surveys, by_host, ("mesos", "zk_path"), draft)
     quorum = agreed.pop("quorum", "")
@@ -60,9 +66,13 @@ def masters(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None
 
 
 def agents(by_host: Flags, draft: Draft) -> None:
-    """Sets the keys below `mesos.agent`, and the attributes and resources of each agent."""
+    """Set the keys below `mesos.agent`, and the attributes and resources of each agent.
+
+    Attributes and resources go into `mesos.agent` if there are several agents, and all were read and have the same.
+    """
     every = sum(Role.AGENT in keys["roles"] for keys in draft.hosts.values())
     known = _known(by_host, "mesos-agent", draft)
+
     for name in ("attributes", "resources"):
         of_hosts = {host: flags.pop(name, "") for host, flags in known.items()}
         pairs = {host: _pairs(text, name, host, draft) for host, text in of_hosts.items()}
@@ -72,6 +82,7 @@ def agents(by_host: Flags, draft: Draft) -> None:
         for host, values in pairs.items():
             if values:
                 draft.hosts[host][name] = values
+
     agreed = draft.agree(known, "mesos-agent")
     agreed.pop("master", None)
     words = [word.strip() for word in agreed.pop("containerizers").split(",")]
@@ -80,7 +91,11 @@ def agents(by_host: Flags, draft: Draft) -> None:
 
 
 def marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None:
-    """Sets the keys below `marathon`."""
+    """Set the keys below `marathon`: its path in ZooKeeper, its port, its other flags and its home folder.
+
+    Marathon's known secret flags become references to variables. Any other flag with a secret is left out, with a
+    remark.
+    """
     flags = {
         host: {name: value for name, value in host_flags.items() if name not in OF_HOST}
         for host, host_flags in by_host.items()
@@ -89,6 +104,7 @@ def marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> No
     agreed.pop("master", None)
     _elected(agreed.pop("zk", ""), surveys, by_host, ("marathon", "zk_path"), draft)
     draft.set(("marathon", "port"), plain(agreed.pop("http_port", "8080")))
+
     for name, value in agreed.items():
         if name in MARATHON_SECRETS:
             value = draft.secret(f"MARATHON_{name.upper()}", f"Marathon's {name}, as on {', '.join(by_host)}")
@@ -96,6 +112,7 @@ def marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> No
             draft.remark("", f"Marathon has a secret in its flag {name}, which the inventory cannot refer to")
             continue
         draft.set(("marathon", "flags", name), plain(value))
+
     homes = {host: surveys[host].marathon_home for host in by_host}
     for host, home in homes.items():
         if not home:
@@ -106,7 +123,7 @@ def marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> No
 
 
 def _elected(url: str, surveys: Mapping[str, Survey], by_host: Flags, place: tuple[str, ...], draft: Draft) -> None:
-    """The path in ZooKeeper, and the login that goes with it."""
+    """Set the key at `place` to the path of a zk:// address, and `zookeeper.credentials` if the address has a user."""
     host = next(iter(by_host))
     where = election(url_of(surveys[host], {"zk": url}))
     if not where:
@@ -120,7 +137,10 @@ def _elected(url: str, surveys: Mapping[str, Survey], by_host: Flags, place: tup
 
 
 def _known(by_host: Flags, program: str, draft: Draft) -> dict[str, dict[str, str]]:
-    """The flags that an inventory can contain. Flags that are secrets themselves are left out."""
+    """Return the flags of each host that an inventory can contain, including the program's own defaults.
+
+    Unknown flags and those that follow from the host are dropped. So are flags that hold a secret, with a remark.
+    """
     known = catalogue(program.removeprefix("mesos-"))
     chosen: dict[str, dict[str, str]] = {}
     for host, flags in by_host.items():
@@ -137,6 +157,11 @@ def _known(by_host: Flags, program: str, draft: Draft) -> dict[str, dict[str, st
 
 
 def _set(agreed: Mapping[str, str], owned: Mapping[str, str], free: tuple[str, ...], draft: Draft) -> None:
+    """Set each flag in the draft, either as its own inventory key or in the mapping of flags at the path `free`.
+
+    `owned` has the key for each flag that mesosctl sets itself. Such a flag is dropped unless that key is below
+    `mesos`.
+    """
     for name, value in agreed.items():
         place = owned.get(name, "")
         if place.startswith("mesos."):
@@ -146,7 +171,7 @@ def _set(agreed: Mapping[str, str], owned: Mapping[str, str], free: tuple[str, .
 
 
 def _pairs(text: str, kind: str, host: str, draft: Draft) -> dict[str, Any]:
-    """`name:value;name:value` as a mapping."""
+    """Parse an agent's attributes or resources from `name:value;name:value`. Any other form gets a remark."""
     if text.lstrip().startswith(("[", "{", "/", "file:")):
         draft.remark(host, f"the agent's {kind} are in a file or JSON; the inventory needs them as NAME: VALUE")
         return {}

@@ -1,7 +1,11 @@
-"""Derives the inventory's keys for the hosts' proxy from the files of each tool.
+"""Derives the inventory's `proxy` section from the configuration files of hosts that were set up by hand.
 
-Each tool's `Takeover` (`tasks/proxy/tool.py`) says which files are its own, and finds the settings in them. The
-inventory has one proxy for all tools and hosts, so the most common one is chosen, and the others become remarks.
+This is part of `mesosctl init --from`. Each tool that can use a proxy, such as git or wget, has a `Takeover` (see
+`tasks/proxy/tool.py`), which says which files are the tool's and finds the settings in them. A tool's "switch" is its
+key in `proxy.tools`.
+
+The inventory has one proxy for all tools and hosts, so the most common one is chosen. Any other becomes a "remark",
+which is a note for the operator.
 """
 
 from __future__ import annotations
@@ -122,7 +126,10 @@ def _remove_login(address: str) -> str:
 
 
 def _set_login(chosen: Mapping[str, str], by_host: Mapping[str, list[FoundSetting]], draft: Draft) -> None:
-    """Set the user name in the chosen addresses, and name a variable for the password, which is not written."""
+    """Set `proxy.username` from the first chosen address that has one.
+
+    A password is not written. The inventory refers to a variable for it instead.
+    """
     for address in chosen.values():
         if match := re.search(r"://([^:@/]*)(:.*)?@", address):
             draft.values["proxy"]["username"] = match[1]

@@ -1,5 +1,9 @@
-"""Reads the services of a host that was set up by hand, and their configuration. `survey.sh` collects it without
-changes."""
+"""Reads the running services and the configuration files of a host that was set up by hand.
+
+The result is called the host's `Survey`, and `mesosctl init --from` derives an inventory from it. The script
+`survey.sh` collects the data on the host, and changes nothing there. This module sends the script and parses what it
+prints.
+"""
 
 from __future__ import annotations
 
@@ -18,27 +22,27 @@ from mesosctl.tasks.proxy.tools import TOOLS
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FoundProcess:
-    """A running server."""
+    """A running process of ZooKeeper, Mesos or Marathon."""
 
     program: str
     """`zookeeper`, `mesos-master`, `mesos-agent` or `marathon`."""
     unit: str
-    """The unit that it belongs to, "" if it was started by hand."""
+    """The systemd unit that it belongs to, or "" if it was started by hand."""
     user: str
     executable: str
     arguments: tuple[str, ...]
     environment: Mapping[str, str]
-    """Its variables of Mesos and Marathon."""
+    """Those of its environment variables that configure Mesos and Marathon."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FoundZooCfg:
-    """A zoo.cfg, and what its data directory holds."""
+    """The path of a zoo.cfg, and the server id and the owner of its data directory."""
 
     path: str
     myid: int | None
     owner: str
-    """The user that the data belong to, "" if there are none."""
+    """The user who owns the data, or "" if there is no data."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,11 +52,11 @@ class Survey:
     hostname: str
     addresses: tuple[str, ...] = ()
     files: Mapping[str, str] = field(default_factory=dict)
-    """Content by path."""
+    """The content of each configuration file that was found, by path."""
     processes: tuple[FoundProcess, ...] = ()
     zookeeper: FoundZooCfg | None = None
     prefix: str = ""
-    """Where Mesos' programs are, "" if there are none."""
+    """The prefix under which Mesos is installed, or "" if it is not."""
     marathon_home: str = ""
     """A folder with Marathon's bin/start, "" if there is none."""
     agents: Mapping[str, str] = field(default_factory=dict)
@@ -64,15 +68,15 @@ class Survey:
     sudo_keeps_proxy: bool = False
 
     def process(self, program: str) -> FoundProcess | None:
-        """The running process of a program."""
+        """Return the running process of a program, or None."""
         return next((process for process in self.processes if process.program == program), None)
 
     def starts_at_boot(self, program: str) -> bool:
-        """Whether a program has a unit that is enabled."""
+        """Return whether a program has a systemd unit that is enabled."""
         return not self.enabled.isdisjoint({f"{program}.service", f"{program.replace('agent', 'slave')}.service"})
 
     def names(self) -> set[str]:
-        """All names and addresses that mean this host, as far as its own /etc/hosts knows them."""
+        """Return the host's name and addresses, and the other names that its own /etc/hosts has for those addresses."""
         own = {self.hostname, self.hostname.partition(".")[0], *self.addresses}
         for line in self.files.get("/etc/hosts", "").splitlines():
             address, *names = [*line.partition("#")[0].split(), ""]
@@ -81,12 +85,12 @@ class Survey:
 
 
 def survey(run: Run) -> dict[str, Survey]:
-    """Survey the run's hosts, by name. A host that fails drops out of the run."""
+    """Return the survey of each host of the run, by host name. A host that fails drops out of the run."""
     return {host: read(answer) for host, answer in ask(run, "survey", lambda host: program()).items()}
 
 
 def program(root: str = "") -> str:
-    """The program for a host. Tests name another `root` than /."""
+    """Return the shell script that surveys a host. Tests pass a `root` folder that stands for /."""
     text = importlib.resources.files(__package__).joinpath("survey.sh").read_text()
     return f"root={shlex.quote(root)}\n{text.replace('@PROXY_FILES@', _list_proxy_files())}"
 
@@ -98,13 +102,15 @@ def _list_proxy_files() -> str:
 
 
 def read(answer: PrintedValues) -> Survey:
-    """The survey in a host's answer."""
+    """Return the survey in the values that `survey.sh` has printed on a host."""
     configs = [text.rsplit(" ", 2) for text in answer.all("zookeeper")]
     agents: dict[str, str] = {}
     for packed in answer.all("slaves"):
         for agent in unpacked_agents(packed):
+            # An agent's pid has the form `slave(1)@ADDRESS:PORT`.
             address = str(agent.get("pid", "")).rpartition("@")[2].rpartition(":")[0]
             agents[address.strip("[]")] = str(agent.get("hostname", ""))
+
     return Survey(
         hostname=answer.first("hostname"),
         addresses=tuple(answer.all("address")),
@@ -125,6 +131,7 @@ def _decoded(text: str) -> str:
 
 
 def _process(text: str) -> FoundProcess:
+    """Parse the script's line for a process. `-` stands for an empty field, and the last two fields are base64."""
     _, program, unit, user, executable, arguments, environment = [*text.split(" "), ""][:7]
     return FoundProcess(
         program=program,
@@ -137,7 +144,7 @@ def _process(text: str) -> FoundProcess:
 
 
 def variables(lines: Iterable[str]) -> dict[str, str]:
-    """Lines `NAME=value` by name."""
+    """Return the values in lines of the form `NAME=value`, by name."""
     return {name: value for name, equals, value in (line.partition("=") for line in lines) if equals}
 
 

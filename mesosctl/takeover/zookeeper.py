@@ -1,4 +1,9 @@
-"""Derives the inventory's keys for ZooKeeper servers that were set up by hand from their zoo.cfg."""
+"""Translates the zoo.cfg and the command line of ZooKeeper servers that were set up by hand into inventory keys.
+
+This is part of `mesosctl init --from`. A `Survey` has the files and processes of one host, and the keys are set in a
+`Draft`. An inventory has one value of a setting for all servers, so the most common one is chosen. What it cannot
+express becomes a "remark", which is a note for the operator.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +27,7 @@ SERVERS = re.compile(r"server\.[0-9]+|group\.[0-9]+|weight\.[0-9]+")
 
 
 def settings(survey: Survey) -> dict[str, str]:
-    """The settings of a host's zoo.cfg, read as java.util.Properties does; none without a server."""
+    """Return the settings in a host's zoo.cfg, which is a Java properties file. A host without a server has none."""
     if not survey.zookeeper:
         return {}
     properties = {}
@@ -34,27 +39,29 @@ def settings(survey: Survey) -> dict[str, str]:
 
 
 def peers(survey: Survey) -> Mapping[int, Peer]:
-    """The ensemble that a host's server is configured for."""
+    """Return the members of the ensemble that a host's zoo.cfg lists, by id."""
     return ZooKeeperFacts(settings=settings(survey)).peers
 
 
 def describe(surveys: Mapping[str, Survey], draft: Draft) -> None:
-    """Sets the keys below `zookeeper`. `surveys` are those of the hosts with a server, by name."""
+    """Set the keys below `zookeeper` in the draft. `surveys` are those of the hosts with a server, by host name."""
     if not surveys:
         return
     by_host = {host: _shared_settings(host, survey, draft) for host, survey in surveys.items()}
     _ports(surveys, draft)
+
     agreed = draft.agree(by_host, "zoo.cfg")
     admin_port, has_admin_server = agreed.pop("admin.serverPort", "8080"), agreed.pop("admin.enableServer", "")
     if has_admin_server == "true" and admin_port != "0":
         draft.set(("zookeeper", "admin_port"), plain(admin_port))
+
     for name, value in agreed.items():
         _declare(name, value, draft)
     _process(surveys, draft)
 
 
 def _shared_settings(host: str, survey: Survey, draft: Draft) -> dict[str, str]:
-    """A server's settings, without the members of the ensemble and its own address."""
+    """Return a server's settings with ZooKeeper's defaults, but without the ensemble's members and its own address."""
     own = {**DEFAULTS, **settings(survey)}
     for name in [name for name in own if SERVERS.fullmatch(name)]:
         value = own.pop(name)
@@ -67,7 +74,7 @@ def _shared_settings(host: str, survey: Survey, draft: Draft) -> dict[str, str]:
 
 
 def _declare(name: str, value: str, draft: Draft) -> None:
-    """Put a setting of zoo.cfg at its place in the inventory, or remark why it has none."""
+    """Put a setting of zoo.cfg at its key in the inventory, or add a remark that says why it has none."""
     place = OWNED_ZOOKEEPER.get(name, "")
     if name == "4lw.commands.whitelist":
         draft.set(("zookeeper", "commands"), tuple(word.strip() for word in value.split(",")))
@@ -82,6 +89,7 @@ def _declare(name: str, value: str, draft: Draft) -> None:
 
 
 def _ports(surveys: Mapping[str, Survey], draft: Draft) -> None:
+    """Set `peer_port` and `election_port` from the `server.N` lines of zoo.cfg."""
     ports = {
         host: {"peer_port": str(peer.peer_port), "election_port": str(peer.election_port)}
         for host, survey in surveys.items()
@@ -92,7 +100,10 @@ def _ports(surveys: Mapping[str, Survey], draft: Draft) -> None:
 
 
 def _process(surveys: Mapping[str, Survey], draft: Draft) -> None:
-    """Read a server's command line: the directory of its log, its heap and its user."""
+    """Set `user`, `log_dir` and `heap` from the servers' running processes.
+
+    For a stopped server, the user is the owner of its data. A server that runs from a release tarball gets a remark.
+    """
     by_host: dict[str, dict[str, str]] = {}
     for host, survey in surveys.items():
         process = survey.process("zookeeper")
@@ -100,6 +111,7 @@ def _process(surveys: Mapping[str, Survey], draft: Draft) -> None:
         about = by_host[host] = {}
         if owner := process.user if process else survey.zookeeper and survey.zookeeper.owner:
             about["user"] = owner
+
         for word in words:
             if word.startswith("-Dzookeeper.log.dir=/"):
                 about["log_dir"] = word.partition("=")[2].rstrip("/")
@@ -111,5 +123,6 @@ def _process(surveys: Mapping[str, Survey], draft: Draft) -> None:
                 draft.remark(host, f"{what}zookeeper.tarball names that release")
             if match := re.fullmatch(r"-Xmx([0-9]+)([mMgG])", word):
                 about["heap"] = str(int(match[1]) * (1024 if match[2] in "gG" else 1))
+
     for name, value in draft.agree(by_host, "ZooKeeper").items():
         draft.set(("zookeeper", name), plain(value))

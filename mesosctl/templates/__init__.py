@@ -1,10 +1,11 @@
-"""The files that mesosctl writes, laid out as on the host: `etc/profile.d/proxy.sh.j2` becomes /etc/profile.d/proxy.sh.
+"""Renders the Jinja templates of the files that mesosctl writes on hosts.
 
-A folder `dot-m2` stands for `.m2`, because packaging leaves out hidden names.
+The templates are laid out as on the host: `etc/profile.d/proxy.sh.j2` becomes /etc/profile.d/proxy.sh. A folder such as
+`dot-m2` stands for `.m2`, because packaging leaves out hidden names.
 
-Every value that a template prints must be a number, or have passed a filter of `mesosctl.templates.filters` that quotes
-it for the file's format. Anything else is an error, so that the first test finds a forgotten quote, not the first
-unusual password.
+Every value that a template prints must be an integer, or have passed through a filter from `mesosctl.templates.filters`
+that quotes it for the file's format. Anything else is an error. A forgotten filter is therefore found by the first
+test, and not by the first user with an unusual password.
 """
 
 from __future__ import annotations
@@ -56,6 +57,7 @@ def _environment() -> Environment:
 
 
 def _only_quoted(value: Any) -> Any:
+    """Pass on a value that a template is about to print, or raise TypeError unless it is quoted or an integer."""
     if isinstance(value, Quoted) or type(value) is int:
         return value
     raise TypeError(f"a template prints {type(value).__name__} {value!r} without a filter that quotes it")

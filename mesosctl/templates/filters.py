@@ -1,7 +1,9 @@
-"""Filters that quote values, one for each file format.
+"""The Jinja filters with which templates quote values, one for each file format.
 
-Each returns a text as `Quoted`, which is inserted as it is, or raises Unquotable if the format cannot contain it. The
-formats: POSIX.1-2017 (Shell Command Language 2.2), systemd.syntax(7) and systemd.exec(5), XML 1.0,
+Each filter is named after its format. It returns the value as `Quoted`, which a template may print as it is, or raises
+Unquotable if the format cannot contain the value. No filter accepts line breaks or other control characters.
+
+Sources: POSIX.1-2017 (Shell Command Language 2.2), systemd.syntax(7) and systemd.exec(5), XML 1.0,
 java.util.Properties, apt.conf(5), git-config(1).
 """
 
@@ -42,42 +44,42 @@ def _printable(value: str) -> str:
 
 
 def plain(value: str) -> Quoted:
-    """Names, paths and addresses that need no quotes in any format."""
+    """Accept a name, path or address that needs no quotes in any format."""
     if not _PLAIN.fullmatch(value):
         raise Unquotable(value, "only letters, digits and _.,:/@%+=*- are allowed here")
     return Quoted(value)
 
 
 def line(value: str) -> Quoted:
-    """Text up to the end of the line, without quoting: for wgetrc, dnf.conf, known_hosts and others."""
+    """Accept a value that extends unquoted to the end of the line, as in wgetrc, dnf.conf and known_hosts."""
     if value != value.strip():
         raise Unquotable(value, "leading or trailing whitespace would be lost")
     return Quoted(_printable(value))
 
 
 def sh(value: str) -> Quoted:
-    """One word of a POSIX shell."""
+    """Quote a value as one word of a POSIX shell."""
     return Quoted(shlex.quote(_printable(value)))
 
 
 def systemd(value: str) -> Quoted:
-    """A double-quoted word of a unit file, where `%` begins a specifier."""
+    """Quote a value as one word of a systemd unit file. `%` is doubled, because it would begin a specifier."""
     return Quoted('"' + re.sub(r'(["\\])', r"\\\1", _printable(value)).replace("%", "%%") + '"')
 
 
 def environment_file(value: str) -> Quoted:
-    """A double-quoted value of a file that systemd's EnvironmentFile= and a shell read alike."""
+    """Quote a value so that systemd's `EnvironmentFile=` and a shell read it in the same way."""
     return Quoted('"' + re.sub(r'(["\\$`])', r"\\\1", _printable(value)) + '"')
 
 
 def xml(value: str) -> Quoted:
-    """Character data or an attribute's value."""
+    """Escape a value for XML text or for an attribute."""
     escapes = {"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&apos;"}
     return Quoted("".join(escapes.get(character, character) for character in _printable(value)))
 
 
 def properties(value: str) -> Quoted:
-    """A value of a Java properties file, which is read as ISO 8859-1."""
+    """Escape a value for a Java properties file, which is read as ISO 8859-1."""
     text = _printable(value).replace("\\", "\\\\")
     text = re.sub(r"^ ", r"\\ ", text)
     utf16 = text.encode("utf-16-be", "surrogatepass")
@@ -86,31 +88,31 @@ def properties(value: str) -> Quoted:
 
 
 def apt(value: str) -> Quoted:
-    """A quoted value of apt.conf, which has no escapes."""
+    """Quote a value for apt.conf. That format has no escapes, so a double quote is refused."""
     if '"' in value:
         raise Unquotable(value, "apt.conf cannot contain a double quote")
     return Quoted(f'"{_printable(value)}"')
 
 
 def gitconfig(value: str) -> Quoted:
-    """A double-quoted value of a git configuration file."""
+    """Quote a value for a git configuration file."""
     return Quoted('"' + re.sub(r'(["\\])', r"\\\1", _printable(value)) + '"')
 
 
 def wget2(value: str) -> Quoted:
-    """A double-quoted value of a wget2rc."""
+    """Quote a value for a wget2rc."""
     return Quoted('"' + re.sub(r'(["\\])', r"\\\1", _printable(value)) + '"')
 
 
 def yaml(value: str) -> Quoted:
-    """A double-quoted scalar of YAML, which is a string of JSON."""
+    """Quote a value for YAML. A JSON string is also a valid double-quoted YAML scalar."""
     import json
 
     return Quoted(json.dumps(_printable(value)))
 
 
 def percent(value: str) -> Quoted:
-    """User information of a URL (RFC 3986): everything but unreserved characters becomes %XX of its UTF-8."""
+    """Percent-encode the user name or password of a URL (RFC 3986). Only unreserved characters stay as they are."""
     return Quoted(quote(_printable(value), safe=""))
 
 
