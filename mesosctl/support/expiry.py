@@ -50,19 +50,21 @@ class Ending:
         return self.left <= timedelta(0)
 
 
-def ending_soon(of_host: Mapping[str, Iterable[Expiry]], now: datetime) -> Iterator[Ending]:
+def ending_soon(expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetime) -> Iterator[Ending]:
     """Yield an `Ending` for each kind of certificate that expires soon on any host, beginning with the CA."""
     for kind, subject, notice in (
         (AUTHORITY, "the certificate authority", NOTICE),
         (HOST, "the certificate", NOTICE),
         (INGRESS, "a certificate of the ingress", INGRESS_NOTICE),
     ):
-        ends = {
-            host: end
-            for host, known in of_host.items()
-            for expiry in known
-            if expiry.kind == kind and (end := datetime.fromtimestamp(expiry.until, UTC)) - now <= notice
-        }
+        ends: dict[str, datetime] = {}
+        for host, expiries in expiries_by_host.items():
+            for expiry in expiries:
+                if expiry.kind != kind:
+                    continue
+                expires_at = datetime.fromtimestamp(expiry.until, UTC)
+                if expires_at - now <= notice:
+                    ends[host] = expires_at
         if not ends:
             continue
 

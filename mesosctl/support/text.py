@@ -172,16 +172,12 @@ def host_ranges(names: Sequence[str]) -> list[str]:
         match = re.fullmatch(r"(.*?)(\d+)(\D*)", name)
         previous = re.fullmatch(r"(.*?)(\d+)(\D*)", runs[-1][1]) if runs else None
 
-        if (
-            match
-            and previous
-            and match[1] == previous[1]
-            and match[3] == previous[3]
-            and _follows(previous[2], match[2])
-        ):
-            runs[-1] = (runs[-1][0], name, match[1])
-        else:
-            runs.append((name, name, ""))
+        if match and previous:
+            differs_only_in_number = match[1] == previous[1] and match[3] == previous[3]
+            if differs_only_in_number and _follows(previous[2], match[2]):
+                runs[-1] = (runs[-1][0], name, match[1])
+                continue
+        runs.append((name, name, ""))
 
     return [first if first == last else _range(first, last) for first, last, _ in runs]
 

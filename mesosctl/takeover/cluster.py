@@ -55,7 +55,7 @@ def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = No
     """
     draft = Draft()
     surveys: dict[str, Survey] = {}
-    by_role: dict[Role, dict[str, Mapping[str, str]]] = {role: {} for role in PROGRAMS}
+    flags_by_role: dict[Role, dict[str, Mapping[str, str]]] = {role: {} for role in PROGRAMS}
 
     user, port = usual_login([host.target for host in hosts])
     draft.values["ssh"] = {
@@ -72,25 +72,27 @@ def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = No
             draft.remark(host.target.address, "it runs neither ZooKeeper nor Mesos nor Marathon, and is left out")
             continue
 
-        chosen = _name(host, programs.get(Role.AGENT), registered, draft)
-        surveys[chosen] = host.survey
-        for role, settings in programs.items():
-            by_role[role][chosen] = settings
-        draft.hosts[chosen] = _host(host, programs, draft)
+        host_name = _name(host, programs.get(Role.AGENT), registered, draft)
+        surveys[host_name] = host.survey
+        for role, program_flags in programs.items():
+            flags_by_role[role][host_name] = program_flags
+        draft.hosts[host_name] = _host(host, programs, draft)
 
         # If the cluster knows the host by another address than the operator does, SSH keeps using the operator's.
-        reached_at = {} if draft.hosts[chosen]["address"] == host.target.address else {"address": host.target.address}
+        reached_at = (
+            {} if draft.hosts[host_name]["address"] == host.target.address else {"address": host.target.address}
+        )
         if ssh := {**reached_at, **own_login(host.target, user, port)}:
-            draft.hosts[chosen]["ssh"] = ssh
+            draft.hosts[host_name]["ssh"] = ssh
     if not surveys:
         raise MesosctlError(
             "no ZooKeeper, Mesos or Marathon was found on these hosts",
             fix="for new hosts, leave out --from: mesosctl init HOST...",
         )
 
-    others = _others(surveys, by_role, draft)
-    _settings(surveys, by_role, name, draft)
-    _known_names(hosts, by_role[Role.AGENT], registered, draft)
+    others = _others(surveys, flags_by_role, draft)
+    _settings(surveys, flags_by_role, name, draft)
+    _known_names(hosts, flags_by_role[Role.AGENT], registered, draft)
     return draft, others
 
 
@@ -102,8 +104,8 @@ def _registered_agents(hosts: Sequence[Read]) -> dict[str, str]:
     registered: dict[str, str] = {}
     for host in hosts:
         for address, name in host.survey.agents.items():
-            meant = host.survey.addresses if is_loopback(address) else (address,)
-            registered |= dict.fromkeys(meant, name)
+            addresses = host.survey.addresses if is_loopback(address) else (address,)
+            registered |= dict.fromkeys(addresses, name)
     return registered
 
 
@@ -116,14 +118,14 @@ def _programs(host: Read, draft: Draft) -> dict[Role, Mapping[str, str]]:
     running = {process.program for process in survey.processes}
     by_role: dict[Role, Mapping[str, str]] = {}
     for role, program in PROGRAMS.items():
-        settings = flags(survey, program)
-        if settings is None:
+        program_flags = flags(survey, program)
+        if program_flags is None:
             continue
         if running - {"zookeeper"} and program not in running:
             if survey.starts_at_boot(program):
                 draft.remark(host.target.address, f"{program} starts at boot but is not running, so it is left out")
             continue
-        by_role[role] = settings
+        by_role[role] = program_flags
     return by_role
 
 
@@ -133,20 +135,20 @@ def _name(host: Read, agent: Mapping[str, str] | None, registered: Mapping[str, 
     An agent keeps the name under which it is registered, because another name would make it a new agent. `agent` has
     the flags of the host's agent, if any. A name that is invalid or already taken is replaced.
     """
-    own = host.target.name if host.named else host.survey.hostname
+    name = host.target.name if host.named else host.survey.hostname
     if agent is not None:
-        known = next((registered[address] for address in host.survey.addresses if address in registered), "")
-        known = known or agent.get("hostname", "")
-        if known and known != own and not _is_address(known):
+        agent_name = next((registered[address] for address in host.survey.addresses if address in registered), "")
+        agent_name = agent_name or agent.get("hostname", "")
+        if agent_name and agent_name != name and not _is_address(agent_name):
             if host.named:
-                draft.remark(own, f"its agent is registered as {known}, so that is its name in the inventory")
-            own = known
+                draft.remark(name, f"its agent is registered as {agent_name}, so that is its name in the inventory")
+            name = agent_name
 
     try:
-        form.HOST_NAME.parse(own)
+        form.HOST_NAME.parse(name)
     except Wrong:
-        own = host.target.name
-    return own if own not in draft.hosts else free_name(set(draft.hosts))
+        name = host.target.name
+    return name if name not in draft.hosts else free_name(set(draft.hosts))
 
 
 def _host(host: Read, programs: Mapping[Role, object], draft: Draft) -> dict[str, Any]:
@@ -189,21 +191,23 @@ def _others(
     surveys: Mapping[str, Survey], by_role: Mapping[Role, Mapping[str, Mapping[str, str]]], draft: Draft
 ) -> list[Other]:
     """Add the hosts that the surveyed ones refer to, with the roles that follow from that, and return them."""
-    known = {name for survey in surveys.values() for name in survey.names()}
-    known |= {str(keys["address"]) for keys in draft.hosts.values()}
+    surveyed_names = {name for survey in surveys.values() for name in survey.names()}
+    surveyed_names |= {str(keys["address"]) for keys in draft.hosts.values()}
     by_address: dict[str, Other] = {}
-    for address, role, number, name in _mentioned(surveys, by_role):
-        if address in known or is_loopback(address):
+    for address, role, zookeeper_id, name in _mentioned(surveys, by_role):
+        if address in surveyed_names or is_loopback(address):
             continue
         other = by_address.setdefault(address, Other(address))
         other.roles.add(role)
-        other.zookeeper_id = other.zookeeper_id or number
+        other.zookeeper_id = other.zookeeper_id or zookeeper_id
         other.name = other.name or name
 
     _more_masters(by_address, by_role[Role.MASTER], draft)
     for other in by_address.values():
-        named = next((name for survey in surveys.values() if (name := _looked_up(survey, other.address))), "")
-        name = other.name or named or ("" if _is_address(other.address) else other.address)
+        name_in_hosts_file = next(
+            (name for survey in surveys.values() if (name := _looked_up(survey, other.address))), ""
+        )
+        name = other.name or name_in_hosts_file or ("" if _is_address(other.address) else other.address)
         other.name = name if name and name not in draft.hosts else free_name(set(draft.hosts))
         keys: dict[str, object] = {
             "address": other.address,
@@ -241,10 +245,12 @@ def _mentioned(
                 for line in content.splitlines():
                     if address := line.partition("#")[0].strip():
                         yield address, role, None, ""
-    for settings in (settings for programs in by_role.values() for settings in programs.items()):
-        where = mesos.election(mesos.url_of(surveys[settings[0]], settings[1]))
-        for server in where.servers if where else ():
-            yield server.rpartition(":")[0].strip("[]") or server, Role.ZOOKEEPER, None, ""
+
+    for flags_by_host in by_role.values():
+        for host, program_flags in flags_by_host.items():
+            zk_address = mesos.election(mesos.url_of(surveys[host], program_flags))
+            for server in zk_address.servers if zk_address else ():
+                yield server.rpartition(":")[0].strip("[]") or server, Role.ZOOKEEPER, None, ""
 
 
 def _more_masters(others: Mapping[str, Other], masters: Mapping[str, Mapping[str, str]], draft: Draft) -> None:
@@ -279,8 +285,8 @@ def _settings(
 ) -> None:
     """Set the cluster's name and its settings for the proxy, SELinux, ZooKeeper, Mesos and Marathon in the draft."""
     masters, agents, marathons = (by_role[role] for role in PROGRAMS)
-    shown = next((flags["cluster"] for flags in masters.values() if flags.get("cluster")), "")
-    draft.values["name"] = name or _cluster_name(shown) or "mesos"
+    name_on_masters = next((flags["cluster"] for flags in masters.values() if flags.get("cluster")), "")
+    draft.values["name"] = name or _cluster_name(name_on_masters) or "mesos"
 
     proxy.describe(surveys, draft)
     _selinux(surveys, draft)
@@ -310,13 +316,12 @@ def _cluster_name(text: str) -> str:
 
 def _selinux(surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Set `selinux` to the mode that all hosts have, both now and after a reboot, or else to `unmanaged`."""
-    configured = (
-        line.removeprefix("SELINUX=").strip()
-        for survey in surveys.values()
-        for line in survey.files.get("/etc/selinux/config", "").splitlines()
-        if line.startswith("SELINUX=")
-    )
-    modes = {survey.selinux for survey in surveys.values() if survey.selinux} | set(configured)
+    modes = {survey.selinux for survey in surveys.values() if survey.selinux}
+    for survey in surveys.values():
+        for line in survey.files.get("/etc/selinux/config", "").splitlines():
+            if line.startswith("SELINUX="):
+                modes.add(line.removeprefix("SELINUX=").strip())
+
     if len(modes) > 1:
         draft.remark(
             "",

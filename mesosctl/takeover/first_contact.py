@@ -34,9 +34,9 @@ def store_keys(cluster: DeclaredCluster, unread: Collection[str]) -> list[str]:
     return [*unknown, *(finding.host for finding in others if not finding.stored)]
 
 
-def provisional_cluster(name: str, given: Sequence[GivenHost], key_file: Path | None, path: Path) -> Cluster:
+def provisional_cluster(name: str, hosts: Sequence[GivenHost], key_file: Path | None, path: Path) -> Cluster:
     """Return a cluster of these hosts with default roles, which serves only to connect to them."""
-    loaded = read_bytes(initial(name, given, key_file=key_file).encode(), path, require_secrets=False)
+    loaded = read_bytes(initial(name, hosts, key_file=key_file).encode(), path, require_secrets=False)
     if loaded.cluster is None:
         raise RefusedError("; ".join(problem.message for problem in loaded.errors))
     return resolve_cluster(loaded.cluster)

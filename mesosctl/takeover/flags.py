@@ -58,17 +58,17 @@ def flags(survey: Survey, program: str) -> dict[str, str] | None:
         return _of_variables(process.environment, program) | _of_words(process.arguments, program)
 
     configured: dict[str, str] = {}
-    there = False
+    is_configured = False
     for path in FILES[program]:
         if path in survey.files:
-            there = there or path.endswith("-env.sh")
+            is_configured = is_configured or path.endswith("-env.sh")
             configured |= _of_variables(_sourced(survey.files[path]), program)
 
     for folder in FOLDERS[program]:
         for path, content in survey.files.items():
             if path.startswith(folder):
                 # Packages create these folders on every host, so they count only if the program starts at boot.
-                there = there or survey.starts_at_boot(program)
+                is_configured = is_configured or survey.starts_at_boot(program)
                 name, value = path.removeprefix(folder), content.strip()
                 kind, _, item = name.partition("/")
                 # A subfolder has one file for each attribute or resource.
@@ -79,12 +79,12 @@ def flags(survey: Survey, program: str) -> dict[str, str] | None:
                         [f"--{name[1:]}"] if name.startswith("?") else [f"--{name}={value}"], program
                     )
 
-    if there and program != "marathon" and not {"zk", "master"} & configured.keys():
+    if is_configured and program != "marathon" and not {"zk", "master"} & configured.keys():
         # Mesosphere's start script reads the ZooKeeper address from this file.
         url = survey.files.get("/etc/mesos/zk", "").strip()
         if url:
             configured["zk" if program == "mesos-master" else "master"] = url
-    return configured if there else None
+    return configured if is_configured else None
 
 
 def _of_variables(environment: Mapping[str, str], program: str) -> dict[str, str]:

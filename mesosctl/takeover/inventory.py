@@ -40,7 +40,8 @@ def text(draft: Draft, others: Sequence[Other], path: Path) -> str:
             return content + _remarks(draft)
 
         place = lines[errors[0].line - 1][0] if 0 < errors[0].line <= len(lines) else ()
-        if len(place) < 2 or (place[0] == "hosts" and place[2:] in ((), ("address",), ("roles",))):
+        is_essential = len(place) < 2 or (place[0] == "hosts" and place[2:] in ((), ("address",), ("roles",)))
+        if is_essential:
             raise MesosctlError(
                 f"these hosts do not yield a valid inventory: {errors[0].message}",
                 fix="list all hosts of the cluster: mesosctl init --from HOST...",
@@ -88,9 +89,9 @@ def _key(place: Place, value: Any, indent: str) -> Iterator[Line]:
         yield place, f"{indent}{flow(place[-1])}: {flow(value)}"
         return
     yield place, f"{indent}{flow(place[-1])}:"
-    known = keys_of(place)
+    documented = keys_of(place)
     for name, item in sorted(
-        value.items(), key=lambda entry: known.index(entry[0]) if entry[0] in known else len(known)
+        value.items(), key=lambda entry: documented.index(entry[0]) if entry[0] in documented else len(documented)
     ):
         yield from _key((*place, name), item, indent + "  ")
 

@@ -70,20 +70,21 @@ def agents(by_host: Flags, draft: Draft) -> None:
 
     Attributes and resources go into `mesos.agent` if there are several agents, and all were read and have the same.
     """
-    every = sum(Role.AGENT in keys["roles"] for keys in draft.hosts.values())
-    known = _known(by_host, "mesos-agent", draft)
+    agent_count = sum(Role.AGENT in keys["roles"] for keys in draft.hosts.values())
+    usable_flags = _known(by_host, "mesos-agent", draft)
 
     for name in ("attributes", "resources"):
-        of_hosts = {host: flags.pop(name, "") for host, flags in known.items()}
-        pairs = {host: _pairs(text, name, host, draft) for host, text in of_hosts.items()}
-        if 1 < len(pairs) == every and len({tuple(values.items()) for values in pairs.values()}) == 1:
+        text_by_host = {host: flags.pop(name, "") for host, flags in usable_flags.items()}
+        pairs = {host: _pairs(text, name, host, draft) for host, text in text_by_host.items()}
+        covers_all_agents = 1 < len(pairs) == agent_count
+        if covers_all_agents and len({tuple(values.items()) for values in pairs.values()}) == 1:
             draft.set(("mesos", "agent", name), next(iter(pairs.values())))
             continue
         for host, values in pairs.items():
             if values:
                 draft.hosts[host][name] = values
 
-    agreed = draft.agree(known, "mesos-agent")
+    agreed = draft.agree(usable_flags, "mesos-agent")
     agreed.pop("master", None)
     words = [word.strip() for word in agreed.pop("containerizers").split(",")]
     draft.set(("mesos", "agent", "containerizers"), tuple(words))
@@ -125,15 +126,18 @@ def marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> No
 def _elected(url: str, surveys: Mapping[str, Survey], by_host: Flags, place: tuple[str, ...], draft: Draft) -> None:
     """Set the key at `place` to the path of a zk:// address, and `zookeeper.credentials` if the address has a user."""
     host = next(iter(by_host))
-    where = election(url_of(surveys[host], {"zk": url}))
-    if not where:
+    zk_address = election(url_of(surveys[host], {"zk": url}))
+    if not zk_address:
         if url:
             draft.remark("", f"{'.'.join(place)}: the address of ZooKeeper cannot be read")
         return
-    draft.set(place, where.path)
-    if where.username:
-        password = draft.secret("ZK_PASSWORD", f"the password of ZooKeeper's user {where.username}, as on {host}")
-        draft.values.setdefault("zookeeper", {})["credentials"] = {"username": where.username, "password": password}
+    draft.set(place, zk_address.path)
+    if zk_address.username:
+        password = draft.secret("ZK_PASSWORD", f"the password of ZooKeeper's user {zk_address.username}, as on {host}")
+        draft.values.setdefault("zookeeper", {})["credentials"] = {
+            "username": zk_address.username,
+            "password": password,
+        }
 
 
 def _known(by_host: Flags, program: str, draft: Draft) -> dict[str, dict[str, str]]:
@@ -141,18 +145,18 @@ def _known(by_host: Flags, program: str, draft: Draft) -> dict[str, dict[str, st
 
     Unknown flags and those that follow from the host are dropped. So are flags that hold a secret, with a remark.
     """
-    known = catalogue(program.removeprefix("mesos-"))
+    known_flags = catalogue(program.removeprefix("mesos-"))
     chosen: dict[str, dict[str, str]] = {}
     for host, flags in by_host.items():
         chosen[host] = dict(DEFAULTS[program])
         for name, value in flags.items():
-            own = name if name in known or name.startswith("LIBPROCESS_") else name.replace("slave", "agent")
-            if own in OF_HOST or (own not in known and not own.startswith("LIBPROCESS_")):
+            flag = name if name in known_flags or name.startswith("LIBPROCESS_") else name.replace("slave", "agent")
+            if flag in OF_HOST or (flag not in known_flags and not flag.startswith("LIBPROCESS_")):
                 continue
-            if own not in ("zk", "master") and holds_secret(own, value):
-                draft.remark(host, f"{program} has a secret in its flag {own}: put it in a file and refer to that")
+            if flag not in ("zk", "master") and holds_secret(flag, value):
+                draft.remark(host, f"{program} has a secret in its flag {flag}: put it in a file and refer to that")
                 continue
-            chosen[host][own] = value.rstrip("/") if value.startswith("/") and len(value) > 1 else value
+            chosen[host][flag] = value.rstrip("/") if value.startswith("/") and len(value) > 1 else value
     return chosen
 
 

@@ -147,7 +147,7 @@ def _set_exceptions(lists: list[str], draft: Draft) -> None:
     words = dict.fromkeys(word.strip() for text in lists for word in text.split(",") if word.strip())
     hosts: list[str] = list(NoProxy().hosts)
     by_kind: dict[str, Any] = {"domains": [], "cidrs": []}
-    own = {name for host, keys in draft.hosts.items() for name in (host, keys.get("address"))}
+    cluster_hosts = {name for host, keys in draft.hosts.items() for name in (host, keys.get("address"))}
 
     for word in words:
         if "/" in word:
@@ -157,7 +157,7 @@ def _set_exceptions(lists: list[str], draft: Draft) -> None:
                 draft.remark("", f"no_proxy has {word}, which is not a network")
         elif word.startswith((".", "*.")):
             by_kind["domains"].append(word.lstrip("*."))
-        elif word not in own and word not in hosts:
+        elif word not in cluster_hosts and word not in hosts:
             hosts.append(word)
 
     chosen = {name: tuple(dict.fromkeys(values)) for name, values in by_kind.items() if values}

@@ -77,11 +77,11 @@ class Survey:
 
     def names(self) -> set[str]:
         """Return the host's name and addresses, and the other names that its own /etc/hosts has for those addresses."""
-        own = {self.hostname, self.hostname.partition(".")[0], *self.addresses}
+        all_names = {self.hostname, self.hostname.partition(".")[0], *self.addresses}
         for line in self.files.get("/etc/hosts", "").splitlines():
             address, *names = [*line.partition("#")[0].split(), ""]
-            own |= {name for name in names if name and address in self.addresses}
-        return own
+            all_names |= {name for name in names if name and address in self.addresses}
+        return all_names
 
 
 def survey(run: Run) -> dict[str, Survey]:

@@ -62,15 +62,15 @@ def describe(surveys: Mapping[str, Survey], draft: Draft) -> None:
 
 def _shared_settings(host: str, survey: Survey, draft: Draft) -> dict[str, str]:
     """Return a server's settings with ZooKeeper's defaults, but without the ensemble's members and its own address."""
-    own = {**DEFAULTS, **settings(survey)}
-    for name in [name for name in own if SERVERS.fullmatch(name)]:
-        value = own.pop(name)
+    server_settings = {**DEFAULTS, **settings(survey)}
+    for name in [name for name in server_settings if SERVERS.fullmatch(name)]:
+        value = server_settings.pop(name)
         if not name.startswith("server.") or "observer" in value:
             draft.remark(host, f"{name}={value}: mesosctl has neither observers nor groups of servers")
-    if own.get("clientPortAddress", "").strip("[]") in survey.names():
-        address = own.pop("clientPortAddress")
+    if server_settings.get("clientPortAddress", "").strip("[]") in survey.names():
+        address = server_settings.pop("clientPortAddress")
         draft.remark(host, f"ZooKeeper listens on {address} only; the inventory has no such setting for one host")
-    return own
+    return server_settings
 
 
 def _declare(name: str, value: str, draft: Draft) -> None:
@@ -108,13 +108,13 @@ def _process(surveys: Mapping[str, Survey], draft: Draft) -> None:
     for host, survey in surveys.items():
         process = survey.process("zookeeper")
         words = process.arguments if process else ()
-        about = by_host[host] = {}
+        host_settings = by_host[host] = {}
         if owner := process.user if process else survey.zookeeper and survey.zookeeper.owner:
-            about["user"] = owner
+            host_settings["user"] = owner
 
         for word in words:
             if word.startswith("-Dzookeeper.log.dir=/"):
-                about["log_dir"] = word.partition("=")[2].rstrip("/")
+                host_settings["log_dir"] = word.partition("=")[2].rstrip("/")
             if match := re.search(r"/zookeeper-([0-9]+\.[0-9]+\.[0-9]+)\.jar", word):
                 what = (
                     f"ZooKeeper {match[1]} runs from a release: bootstrap will install the OS package in its place, "
@@ -122,7 +122,7 @@ def _process(surveys: Mapping[str, Survey], draft: Draft) -> None:
                 )
                 draft.remark(host, f"{what}zookeeper.tarball names that release")
             if match := re.fullmatch(r"-Xmx([0-9]+)([mMgG])", word):
-                about["heap"] = str(int(match[1]) * (1024 if match[2] in "gG" else 1))
+                host_settings["heap"] = str(int(match[1]) * (1024 if match[2] in "gG" else 1))
 
     for name, value in draft.agree(by_host, "ZooKeeper").items():
         draft.set(("zookeeper", name), plain(value))

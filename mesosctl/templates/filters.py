@@ -83,7 +83,7 @@ def properties(value: str) -> Quoted:
     text = _printable(value).replace("\\", "\\\\")
     text = re.sub(r"^ ", r"\\ ", text)
     utf16 = text.encode("utf-16-be", "surrogatepass")
-    units = (int.from_bytes(utf16[at : at + 2], "big") for at in range(0, len(utf16), 2))
+    units = (int.from_bytes(utf16[offset : offset + 2], "big") for offset in range(0, len(utf16), 2))
     return Quoted("".join(chr(unit) if unit < 0x7F else f"\\u{unit:04x}" for unit in units))
 
 
