@@ -1,6 +1,8 @@
-"""Reads JSON and YAML as people write it for Marathon.
+"""Parses the JSON or YAML text of a file that defines Marathon's apps, pods, groups or jobs.
 
-Where Marathon wants text, numbers and booleans are kept as they were typed: `VERSION: 1.10` is "1.10", not 1.1.
+In fields where Marathon expects strings, such as `env` and `labels`, numbers and booleans keep the spelling that the
+user typed: `VERSION: 1.10` becomes "1.10", not 1.1. Syntax errors are reported with line and column, and common
+mistakes with a fix. In this module, `name` is the file's name as it appears in messages.
 """
 
 from __future__ import annotations
@@ -18,9 +20,9 @@ import yaml
 from mesosctl.errors import UsageError
 
 TEXTS = frozenset(("env", "environment", "labels", "args", "argv", "constraints", "parameters"))
-"""Fields that contain nothing but text, at any depth."""
+"""The fields that contain only strings, at any depth."""
 _REPEATABLE = ("_", "//", "#", "<<")
-"""How comments begin, and YAML's merge key."""
+"""Prefixes of keys that may occur twice without a warning: keys that serve as comments, and YAML's merge key."""
 _YAML = "tag:yaml.org,2002:"
 _YAML_FIXES = {
     "\t": "use spaces instead of tabs",
@@ -28,19 +30,22 @@ _YAML_FIXES = {
     "@": "put a value that begins with @ in quotes",
     "*": "put a value that begins with * in quotes",
 }
-"""By the text at the place of an error."""
+"""Advice for common YAML mistakes, keyed by the text that stands at the position of the error."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Scalar:
-    """A number, a boolean or YAML's null, with its spelling."""
+    """A number, a boolean or YAML's null, together with the text that the user typed for it."""
 
     value: float | bool | None
     text: str
 
 
 def documents(text: str, name: str) -> list[Any]:
-    """The documents in a file's text. Raises UsageError with the place of an error."""
+    """Parse a file's text, and return its non-empty documents as plain Python values.
+
+    JSON has one document, and YAML may have several. Raises UsageError with the position of a syntax error.
+    """
     try:
         plain = [_plain(document, "", name) for document in _parsed(text, name)]
     except RecursionError:
@@ -49,7 +54,10 @@ def documents(text: str, name: str) -> list[Any]:
 
 
 def repeated_keys(text: str, name: str) -> list[str]:
-    """A warning for each key that a mapping has twice, in a text that `documents` can read."""
+    """Return a warning for each key that occurs twice in the same mapping.
+
+    The text must be one that `parse_documents` accepts.
+    """
     repeated: list[tuple[str, str]] = []
 
     def note(pairs: list[tuple[str, object]]) -> None:
@@ -60,6 +68,7 @@ def repeated_keys(text: str, name: str) -> list[str]:
     except json.JSONDecodeError:
         keys = (key for root in yaml.compose_all(text, _Loader) for key in _repeated_in(root, set()))
         repeated = [(f"{name}:{key.start_mark.line + 1}:{key.start_mark.column + 1}", key.value) for key in keys]
+
     return [
         f"{place}: {key} is given twice, and only the last one counts"
         for place, key in repeated
@@ -68,9 +77,12 @@ def repeated_keys(text: str, name: str) -> list[str]:
 
 
 def _repeated_in(node: yaml.Node, visited: set[yaml.Node]) -> Iterator[yaml.ScalarNode]:
-    if node in visited:  # through an alias
+    """Yield each key at or below a YAML node that repeats an earlier key of its mapping."""
+    # An alias can lead to the same node again, or form a cycle.
+    if node in visited:
         return
     visited.add(node)
+
     if isinstance(node, yaml.SequenceNode):
         for item in node.value:
             yield from _repeated_in(item, visited)
@@ -84,14 +96,21 @@ def _repeated_in(node: yaml.Node, visited: set[yaml.Node]) -> Iterator[yaml.Scal
 
 
 def _parsed(text: str, name: str) -> list[Any]:
+    """Parse the text as JSON if it looks like JSON, and otherwise as YAML. Return its documents.
+
+    The documents still contain `_Scalar`s. Raises UsageError for a syntax error.
+    """
     start = text.lstrip()
-    if start.startswith(("{", "[", "//", "/*")):  # as JSON: YAML forbids its tabs, and tells less of mistakes
+    # Try the JSON parser first: YAML forbids the tabs that JSON allows, and its error messages help less.
+    if start.startswith(("{", "[", "//", "/*")):
         try:
             return [json.loads(text, parse_float=_float, parse_constant=_float)]
         except json.JSONDecodeError as error:
-            is_flow_style = not name.endswith(".json") and re.match(r"[\[{\s]+\w+: ", start)  # {id: web}
+            # YAML's flow style, such as {id: web}, also begins with a bracket.
+            is_flow_style = not name.endswith(".json") and re.match(r"[\[{\s]+\w+: ", start)
             if not (is_flow_style or name.endswith((".yaml", ".yml"))):
                 raise _json_error(error, name) from None
+
     try:
         return list(yaml.load_all(text, _Loader))
     except yaml.MarkedYAMLError as error:
@@ -107,27 +126,37 @@ def _float(text: str) -> _Scalar:
 
 
 def _yaml_error(error: yaml.MarkedYAMLError, text: str, name: str) -> UsageError:
+    """Convert PyYAML's error into a UsageError with the position, and with a fix if the mistake is a common one."""
     what, mark = f"is not valid YAML: {error.problem or error.context}", error.problem_mark
     if mark is None:
         return UsageError(what, where=name)
+
     marks = [place for place in (mark, error.context_mark) if place]
     fix = next((fix for start, fix in _YAML_FIXES.items() for at in marks if text.startswith(start, at.index)), None)
     return UsageError(what, where=f"{name}:{mark.line + 1}:{mark.column + 1}", fix=fix)
 
 
 def _json_error(error: json.JSONDecodeError, name: str) -> UsageError:
+    """Convert a JSON syntax error into a UsageError, with a fix for comments and trailing commas."""
     place = f"{name}:{error.lineno}:{error.colno}"
     if error.doc.startswith(("//", "/*", "#"), error.pos):
         fix = 'remove it, write it as a field ("_comment": "…"), or use YAML'
         return UsageError("is not valid JSON: JSON has no comments", where=place, fix=fix)
-    # Python 3.13 points at the comma, earlier releases at the bracket.
+
+    # Look for a trailing comma. Python 3.13 reports the position of the comma, earlier releases that of the bracket.
     before, comma, _ = error.doc[: error.pos + 1].rpartition(",")
     if comma and error.doc[len(before) + 1 :].lstrip().startswith(("}", "]")):
         return UsageError("is not valid JSON: JSON has no comma after the last item", where=place, fix="remove it")
+
     return UsageError(f"is not valid JSON: {error.msg}", where=place)
 
 
 def _plain(value: object, path: str, name: str, *, as_text: bool = False) -> Any:
+    """Return a parsed value with every `_Scalar` replaced by a plain value, and with strings as keys.
+
+    With `as_text`, which applies within the fields of `TEXTS`, numbers and booleans become strings. `path` is the
+    value's place in the document, for messages. Raises UsageError for infinity or NaN, which JSON cannot express.
+    """
     if isinstance(value, dict):
         fields = {key.text if isinstance(key, _Scalar) else str(key): item for key, item in value.items()}
         return {
@@ -136,19 +165,24 @@ def _plain(value: object, path: str, name: str, *, as_text: bool = False) -> Any
             )
             for key, item in fields.items()
         }
+
     if isinstance(value, list):
         return [_plain(item, f"{path}[{index}]", name, as_text=as_text) for index, item in enumerate(value)]
+
     if isinstance(value, _Scalar):
-        if as_text and (value.value is not None or not value.text):  # `null` leaves a variable out, as in JSON
+        # An explicit `null` stays None, so that it omits a variable, as in JSON. An empty value becomes "".
+        if as_text and (value.value is not None or not value.text):
             return value.text
         if isinstance(value.value, float) and not math.isfinite(value.value):
             raise UsageError(f"{path.lstrip('.')} is {value.text}, but must be a finite number", where=name)
         return value.value
+
+    # The JSON parser returns integers and booleans without a `_Scalar` around them.
     return json.dumps(value) if as_text and isinstance(value, int) else value
 
 
 class _Loader(yaml.SafeLoader):
-    """Keeps the spelling of scalars, and reads dates as text, because JSON has none."""
+    """A YAML loader that keeps the spelling of scalars, and reads dates as strings, because JSON has no dates."""
 
     def construct_spelled(self, node: yaml.ScalarNode) -> _Scalar:
         return _Scalar(yaml.SafeLoader.yaml_constructors[node.tag](self, node), node.value)

@@ -1,4 +1,8 @@
-"""Changes of an app as users write them: a definition, `KEY=VALUE` and `KEY-`."""
+"""Turns the changes that a user gives on the command line into fields of an app's or pod's definition.
+
+A change is either a file with a definition, or an *assignment*: `KEY=VALUE` sets a field, and `KEY-` removes it. A key
+is a dotted path into the JSON, such as `env.DEBUG` or `container.portMappings.0.hostPort`.
+"""
 
 from __future__ import annotations
 
@@ -15,21 +19,23 @@ from mesosctl.errors import UsageError
 Json = dict[str, Any]
 
 TEXTS = ("env", "environment", "labels")
-"""Maps with text values, whose keys may contain dots."""
+"""The fields that map names to strings. Their keys may contain dots."""
 _OF_PODS = {"instances": ["scaling", "instances"], "env": ["environment"]}
-"""Where a pod has what an app has under these names."""
+"""For an app's field that a pod keeps elsewhere, its path in the pod."""
 _KEY = r"((?:env|environment|labels)\.[^=]+|[A-Za-z][\w.]*)"
 
 
 def is_assignment(word: str) -> bool:
-    """Tell `KEY=VALUE` and `KEY-` from a file name."""
+    """Return whether an argument is `KEY=VALUE` or `KEY-`, rather than a file name."""
     return bool(_key(word))
 
 
 def changed(app: Json, file: str | None, words: Sequence[str]) -> Json:
-    """The fields that a definition or a word changes, each as a whole; None for one that a word removes.
+    """Return the top-level fields of `app` that a definition file and the assignments in `words` change.
 
-    Raises UsageError.
+    The file is applied first. Each field has its complete new value, even if only a part of it changes. A field that an
+    assignment removes has the value None. Raises UsageError if the file does not define exactly this app, or if an
+    assignment is invalid.
     """
     wanted: Json = {}
     if file is not None:
@@ -41,6 +47,7 @@ def changed(app: Json, file: str | None, words: Sequence[str]) -> Json:
             raise UsageError(f"defines /{own.strip('/')}, not {app['id']}", where=file)
         given = definitions[0].body.items()
         wanted = {name: value for name, value in given if name not in ADDED_FIELDS and value is not None}
+
     for word in words:
         key, value = _key(word) or ("", None)
         path = _path(key)
@@ -48,6 +55,7 @@ def changed(app: Json, file: str | None, words: Sequence[str]) -> Json:
             path[:1] = _OF_PODS[path[0]]
         if path[0] in ADDED_FIELDS:
             raise UsageError(f"{path[0]} cannot be changed")
+
         if path[0] not in wanted:
             wanted[path[0]] = copy.deepcopy(app.get(path[0]))
         _set(wanted, path, _value(path, value), key)
@@ -55,20 +63,22 @@ def changed(app: Json, file: str | None, words: Sequence[str]) -> Json:
 
 
 def with_port(app: Json, port: int) -> Json:
-    """The app with a port of its container mapped to a free port of the host."""
+    """Return a copy of the app that uses bridge networking and maps this container port to a free port of the host."""
     container = {**app["container"], "portMappings": [{"containerPort": port, "hostPort": 0}]}
     return {**app, "container": container, "networks": [{"mode": "container/bridge"}]}
 
 
 def completed(app: Json, changes: Json) -> Json:
-    """The whole definition after these changes. Removing a field takes a whole definition, because Marathon ignores
-    null in an update."""
+    """Return the app's complete definition with the changes applied, and without the fields that Marathon adds.
+
+    A field can only be removed by sending a complete definition, because Marathon ignores null in a partial update.
+    """
     fields = {**app, **changes}
     return {name: value for name, value in fields.items() if name not in ADDED_FIELDS and value is not None}
 
 
 def _key(word: str) -> tuple[str, str | None] | None:
-    """The key and the value; None as the value removes the key."""
+    """Return the key and the value of an assignment, or None if the word is not one. The value of `KEY-` is None."""
     if match := re.fullmatch(_KEY + "=(.*)", word, re.DOTALL):
         return match[1], match[2]
     if match := re.fullmatch(_KEY + "-", word):
@@ -77,6 +87,7 @@ def _key(word: str) -> tuple[str, str | None] | None:
 
 
 def _path(key: str) -> list[str]:
+    """Split a dotted key into its parts. What follows `env.`, `environment.` or `labels.` stays one part."""
     first, _, rest = key.partition(".")
     if not rest:
         return [first]
@@ -86,6 +97,7 @@ def _path(key: str) -> list[str]:
 
 
 def _value(path: Sequence[str], text: str | None) -> Any:
+    """Parse an assignment's value as JSON if possible. Variables, labels and all that is not JSON stay strings."""
     if text is None or (len(path) > 1 and path[-2] in TEXTS):
         return text
     try:
@@ -95,7 +107,11 @@ def _value(path: Sequence[str], text: str | None) -> Any:
 
 
 def _set(definition: Json, path: Sequence[str], value: Any, key: str) -> None:
-    """Set the value at a path. None removes it."""
+    """Set the value at a path in the definition, creating missing objects on the way. A value of None removes it.
+
+    A removed top-level field is set to None instead, so that the caller sees the removal. `key` is the path as the user
+    typed it, for messages.
+    """
     at: Any = definition
     for place, part in enumerate(path[:-1]):
         if isinstance(at, list):
@@ -106,6 +122,7 @@ def _set(definition: Json, path: Sequence[str], value: Any, key: str) -> None:
             at = at[part]
         if not isinstance(at, dict | list):
             raise UsageError(f"{'.'.join(path[: place + 1])} has no fields", fix=f"correct {key}")
+
     last = path[-1]
     if isinstance(at, list):
         index = _index(at, last, key)
@@ -117,6 +134,7 @@ def _set(definition: Json, path: Sequence[str], value: Any, key: str) -> None:
 
 
 def _index(items: list[Any], part: str, key: str) -> int:
+    """Return a part of a key as an index into `items`. Raises UsageError if there is no such item."""
     if not part.isdigit() or int(part) >= len(items):
         raise UsageError(
             f"{key}: the list has no item {part}", fix=f"its length is {len(items)}, and the first item is 0"

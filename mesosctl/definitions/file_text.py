@@ -1,4 +1,9 @@
-"""From the bytes of a file to its documents, with the same care for invisible characters as an inventory gets."""
+"""Decodes and parses the bytes of a file that defines apps or jobs, and checks it for invisible characters.
+
+Text that was pasted from a web page or a chat often contains no-break or zero-width spaces. They can turn a key into a
+different one, or cause a syntax error that nobody can see. This module points to the character itself, as the reader of
+the inventory does.
+"""
 
 from __future__ import annotations
 
@@ -11,41 +16,49 @@ from mesosctl.errors import UsageError
 from mesosctl.support.text import as_it_looks, decoded, invisible_characters
 
 _MOST_WARNINGS = 10
-"""A pasted file may have an invisible character in every line."""
+"""The most invisible characters that are reported. A pasted file may have one in every line."""
 _LINE_END = re.compile(r"\r\n?|\n")
 
 
 class DefinitionText(NamedTuple):
+    """The parsed JSON or YAML documents of a file, and the warnings about its text."""
+
     documents: list[Any]
     warnings: tuple[str, ...] = ()
 
 
 def content_of(data: bytes, name: str) -> DefinitionText:
-    """An invisible character is an error where it changes how the file is read. Within a value it may be meant.
+    """Parse the bytes of a file, and return its documents with warnings. `name` is the file's name in messages.
 
-    Raises UsageError with the place of an error.
+    An invisible character is an error if it changes how the file is parsed. Within a string value it may be intended,
+    so there it only causes a warning. Raises UsageError with the position of an error.
     """
     text = _text(data, name)
     invisible = list(islice(invisible_characters(_LINE_END.split(text)), _MOST_WARNINGS))
     if not invisible:
         return DefinitionText(documents(text, name), tuple(repeated_keys(text, name)))
+
     (where, problem), *others = [
         (f"{name}:{place.line}:{place.column}", f"{place.description}; {place.fix}") for place in invisible
     ]
     further = [f"{place}: {text}" for place, text in others]
     blame = UsageError("\n".join([problem, *further]), where=where)
+
     try:
         written = documents(text, name)
     except UsageError:
-        documents(as_it_looks(text), name)  # an error that remains is a real one; any other is only a symptom
+        # Parse again without the invisible characters. An error that remains is a real one, and is raised here.
+        # Otherwise they were the cause.
+        documents(as_it_looks(text), name)
         raise blame from None
+
     if _looks_different(written, text, name):
         raise blame
     return DefinitionText(written, (f"{where}: {problem}", *further, *repeated_keys(text, name)))
 
 
 def _looks_different(written: list[Any], text: str, name: str) -> bool:
-    """Whether a person sees other keys, types or words in the text than it has."""
+    """Return whether the parsed documents have other keys, types or words than a person would see in the text."""
     try:
         return _appearance(written) != _appearance(documents(as_it_looks(text), name))
     except UsageError:
@@ -53,12 +66,14 @@ def _looks_different(written: list[Any], text: str, name: str) -> bool:
 
 
 def _text(data: bytes, name: str) -> str:
+    """Decode a file. Raises UsageError if it is binary or has an unsupported encoding."""
     try:
         text = decoded(data)
     except UnicodeDecodeError as error:
         lines = _LINE_END.split(decoded(data, "replace").partition("\ufffd")[0])
         where = f"{name}:{len(lines)}:{len(lines[-1]) + 1}"
         raise UsageError("cannot be read: it is not UTF-8 text", where=where, fix="save it as UTF-8") from error
+
     if "\0" in text:
         what = "cannot be read: it is binary, or UTF-16 without a byte-order mark"
         raise UsageError(what, where=name, fix="save it as UTF-8")
@@ -66,7 +81,7 @@ def _text(data: bytes, name: str) -> str:
 
 
 def _appearance(value: object) -> object:
-    """A document without the differences that invisible characters make within a text value."""
+    """Return a form of a document for comparisons, in which invisible characters within string values do not count."""
     if isinstance(value, dict):
         return {key: _appearance(item) for key, item in value.items()}
     if isinstance(value, list):

@@ -1,10 +1,11 @@
-"""Reads definitions of apps, pods and groups from JSON or YAML, in files or standard input.
+"""Reads definitions of Marathon's apps, pods and groups from JSON or YAML, in files or on standard input.
 
-A file may contain one object, a list of them, or several YAML documents. An object with `containers` is a pod, one with
-`apps`, `pods` or `groups` is a group. What `app list` and `app show` print, and exports of `/v2/apps`, `/v2/pods`,
-`/v2/pods/::status` and `/v2/groups`, are read as the definitions in them.
+A file may contain one object, a list of them, or several YAML documents. An object with `containers` is a pod, and one
+with `apps`, `pods` or `groups` is a group. The output of `app list` and `app show` is accepted too, and so are exports
+of `/v2/apps`, `/v2/pods`, `/v2/pods/::status` and `/v2/groups`: the definitions are extracted from them.
 
-`load` gives the definitions as they are written; their `members` are single apps, pods and groups.
+`load` returns the definitions as they are nested in the file. `Definition.members` flattens a group into single apps,
+pods and groups.
 """
 
 from __future__ import annotations
@@ -26,17 +27,19 @@ STDIN = "-"
 ROOT = "/"
 SUFFIXES = (".json", ".yaml", ".yml")
 CONTENTS: dict[str, Kind] = {"apps": "app", "pods": "pod", "groups": "group"}
-"""The lists of a group."""
+"""The fields in which a group lists its contents, and the kind of definition that each holds."""
 
 
 @dataclass(frozen=True, slots=True)
 class Definition:
+    """One app, pod, group or job, as it was read from a file."""
+
     source: str
     """The file that it comes from."""
     body: Json
-    """The definition. After `named`, it has an absolute id and no read-only fields."""
+    """The JSON object. After `assign_id` or `with_own_id`, it has an absolute id and no read-only fields."""
     warnings: tuple[str, ...] = ()
-    """About the text of that file, each with its place."""
+    """Warnings about the text of the source file, each with its position."""
 
     @property
     def id(self) -> str:
@@ -58,22 +61,23 @@ class Definition:
 
     @property
     def is_job(self) -> bool:
-        """Whether it is a job, or the output of `job list`. Its `kind` then means nothing."""
+        """Whether this is a job, or the output of `job list`. If so, `kind` is meaningless."""
         if "id" not in self.body and isinstance(self.body.get("jobs"), list):
             return True
         return "run" in self.body and not self.body.keys() & {"cmd", "args", "container", "containers"}
 
     @property
     def members(self) -> list[Definition]:
-        """The definition itself and all that it contains, parents first, each with an absolute id.
+        """This definition and everything in it as a flat list, parents first, each with an absolute id.
 
-        Groups among them have no contents, only an empty list `groups`: add apps and pods one by one.
+        The groups in the list are emptied, and have only an empty field `groups`. The caller adds their apps and pods
+        one by one.
         """
         return [replace(self, body=body) for body in _members(self.body, self.kind, ROOT)]
 
     @property
     def apps(self) -> list[tuple[str, Json]]:
-        """The app itself, or all apps of the group, by their absolute ids."""
+        """The pairs of absolute id and JSON of this app, or of all apps in this group. Empty for a pod."""
         if self.is_group:
             return apps_of(self.body)
         return [] if self.is_pod else [(self.id, self.body)]
@@ -84,17 +88,24 @@ class Definition:
 
 
 def load(sources: Iterable[str]) -> list[Definition]:
-    """The definitions in these files, with absolute ids and without read-only fields. Raises UsageError."""
+    """Return the definitions in these files, with absolute ids and without read-only fields.
+
+    Raises UsageError if a file cannot be read or parsed, or if a definition has no id.
+    """
     return [with_own_id(definition) for source in sources for definition in read(source)]
 
 
 def read(source: str) -> list[Definition]:
-    """Read definitions from a file or `-`, standard input. Raises UsageError with the place of an error."""
+    """Return the definitions in a file, or on standard input if `source` is `-`.
+
+    Ids are not checked or completed yet. Raises UsageError with the position of an error.
+    """
     name = "standard input" if source == STDIN else source
     try:
         data = sys.stdin.buffer.read() if source == STDIN else Path(source).read_bytes()
     except OSError as error:
         raise UsageError(f"cannot be read: {error.strerror}", where=name) from None
+
     content = content_of(data, name)
     bodies: list[Json] = []
     for document in content.documents:
@@ -105,18 +116,19 @@ def read(source: str) -> list[Definition]:
                 )
             refuse_foreign(body, name)
             bodies.append(_spec(body))
+
     if not bodies:
         raise UsageError("defines nothing", where=name)
     return [Definition(name, body, content.warnings) for body in bodies]
 
 
 def file_warnings(definitions: Iterable[Definition]) -> tuple[str, ...]:
-    """The warnings about the files of these definitions, each once."""
+    """Return the warnings about the files that these definitions come from, without duplicates."""
     return tuple(dict.fromkeys(warning for definition in definitions for warning in definition.warnings))
 
 
 def of_command(cmd: str | None, image: str | None) -> Definition:
-    """An app without an id that runs a shell command, an image, or a command in an image."""
+    """Return a small app, still without an id, that runs a shell command, an image, or a command in an image."""
     body: Json = {"cpus": 0.1, "mem": 64}
     if cmd:
         body["cmd"] = cmd
@@ -126,16 +138,17 @@ def of_command(cmd: str | None, image: str | None) -> Definition:
 
 
 def named(definition: Definition, id: str | None) -> Definition:
-    """The definition with the absolute id `id`, or its own, and without read-only fields at any depth.
+    """Return the definition with an absolute id, and without read-only fields at any depth.
 
-    Raises UsageError without an id. Only a group may have the id `/`.
+    `id` is the value of the option --id; if it is None, the definition keeps its own. Raises UsageError if neither
+    gives an id. Only a group may have the id `/`.
     """
     own = id if id is not None else definition.body.get("id")
     return _with_id(definition, own, fix="add one, or use --id")
 
 
 def with_own_id(definition: Definition) -> Definition:
-    """Like `named`, for a command without --id."""
+    """Like `assign_id`, for a command that has no option --id. Only the advice in the error differs."""
     return _with_id(definition, definition.body.get("id"), fix="add one, such as `id: /shop/web`")
 
 
@@ -146,7 +159,7 @@ def _with_id(definition: Definition, id: object, *, fix: str) -> Definition:
 
 
 def apps_of(group: Json, base: str = "/") -> list[tuple[str, Json]]:
-    """The apps of a group and of all groups below it, by absolute id."""
+    """Return the absolute id and the JSON of each app in a group and its subgroups. `base` is the parent's id."""
     from mesosctl.shared.marathon_model import absolute  # only groups need it, and it takes a moment to load
 
     base = absolute(str(group.get("id") or ""), base)
@@ -155,12 +168,14 @@ def apps_of(group: Json, base: str = "/") -> list[tuple[str, Json]]:
 
 
 def _members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
+    """Yield a definition and everything in it, as `Definition.members` describes. `base` is the parent's id."""
     from mesosctl.shared.marathon_model import absolute
 
     id = absolute(str(body.get("id") or ""), base)
     if kind != "group":
         yield {**({"containers": []} if kind == "pod" else {}), **body, "id": id}
         return
+
     yield {**{name: value for name, value in body.items() if name not in CONTENTS}, "id": id, "groups": []}
     for name, inner in CONTENTS.items():
         for member in _objects(body.get(name)):
@@ -168,12 +183,16 @@ def _members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
 
 
 def files_in(sources: Sequence[str]) -> Iterator[str]:
-    """The sources, with each folder replaced by the JSON and YAML files below it, except hidden ones."""
+    """Yield the sources, with each folder replaced by the JSON and YAML files below it, except hidden ones.
+
+    Raises UsageError for a folder without such files.
+    """
     for source in sources:
         folder = Path(source)
         if not folder.is_dir():
             yield source
             continue
+
         files = (path for path in sorted(folder.rglob("*")) if path.suffix in SUFFIXES and not path.is_dir())
         visible = [path for path in files if not any(part.startswith(".") for part in path.relative_to(folder).parts)]
         if not visible:
@@ -182,7 +201,10 @@ def files_in(sources: Sequence[str]) -> Iterator[str]:
 
 
 def _writable(body: Json, kind: Kind) -> Json:
-    """Without what Marathon adds when it shows a definition. To Marathon, a `version` means "roll back to it"."""
+    """Return a definition without the fields that Marathon adds when it shows one, at any depth. The id stays.
+
+    In particular, Marathon would take a `version` as a request to roll back to that version.
+    """
     own = {name: value for name, value in _spec(body).items() if name not in ADDED_FIELDS or name == "id"}
     for name, inner in CONTENTS.items():
         if kind == "group" and isinstance(own.get(name), list):
@@ -191,21 +213,27 @@ def _writable(body: Json, kind: Kind) -> Json:
 
 
 def _spec(body: Json) -> Json:
-    """The definition in a pod's status. Anything else is returned as it is."""
+    """Return the definition within a pod's status. Anything else is returned as it is."""
     spec = body.get("spec")
     return spec if isinstance(spec, dict) and "containers" in spec else body
 
 
 def _shown(document: object) -> list[Json]:
-    """The definitions in a document that `app list`, `app show` or Marathon itself printed."""
+    """Return the definitions in a document that `app list`, `app show` or Marathon itself printed.
+
+    The list is empty for any other document.
+    """
     if not isinstance(document, dict) or "id" in document:
         return []
+
     apps = _objects(document.get("apps")) or _objects([document.get("app")])
     pods = [_spec(pod) for pod in _objects(document.get("pods")) or _objects([document.get("pod")])]
     if not all("version" in spec and "id" in spec for spec in (*apps, *pods)):
-        return []  # a group whose id is given with --id
+        # This is not an export, but a group whose id is given with --id.
+        return []
     return [*(_writable(app, "app") for app in apps), *(_writable(pod, "pod") for pod in pods)]
 
 
 def _objects(value: object) -> list[Json]:
+    """Return the JSON objects in a list, or nothing if the value is not a list."""
     return [item for item in value if isinstance(item, dict)] if isinstance(value, list) else []

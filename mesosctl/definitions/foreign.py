@@ -1,4 +1,8 @@
-"""Recognizes the files of other orchestrators, which would otherwise fail for a missing id."""
+"""Recognizes Kubernetes manifests and Compose files that a user submits in place of a Marathon app.
+
+Such a file would otherwise fail only because it has no id. The error raised here says what the file is, and what to
+write instead.
+"""
 
 from __future__ import annotations
 
@@ -15,16 +19,17 @@ _COUNTERPARTS = {
     "StatefulSet": "write an app with a persistent volume for it",
     "PersistentVolumeClaim": "here a volume is part of its app",
 }
-"""By the `kind` of a Kubernetes object."""
+"""Advice on what to do instead, for each `kind` of Kubernetes object."""
 
 
 def refuse_foreign(body: Mapping[str, object], source: str) -> None:
-    """Raises UsageError for a Compose file or a Kubernetes manifest."""
+    """Raise UsageError if `body`, read from the file `source`, is a Kubernetes manifest or a Compose file."""
     kind = body.get("kind")
     if "apiVersion" in body and isinstance(kind, str):
         advice = _COUNTERPARTS.get(kind, "write apps and jobs instead")
         what = f"is a Kubernetes manifest (kind: {kind}), which mesosctl does not read"
         raise UsageError(what, where=source, fix=f"{advice}; {_TABLE}")
+
     if "id" not in body and isinstance(body.get("services"), dict):
         fix = f"write an app for each service; {_TABLE}"
         raise UsageError("is a Compose file, which mesosctl does not read", where=source, fix=fix)

@@ -1,4 +1,8 @@
-"""Jobs as users define them: in files, or by a command or an image on the command line."""
+"""Builds the definitions of jobs, from files or from a command or an image on the command line.
+
+A job is a task that Marathon runs to completion, on demand or on a schedule. Its id has dots where an app's has
+slashes. The files are read by `files.read`; this module picks out the jobs and normalizes them.
+"""
 
 from __future__ import annotations
 
@@ -11,24 +15,29 @@ from mesosctl.errors import UsageError
 from mesosctl.shared.marathon_model.job import ONE_OFF
 
 _SHOWN_ONLY = ("activeRuns", "history", "historySummary")
+"""The read-only fields that the API adds when it returns a job."""
 
 
 def job_id(text: str) -> str:
-    """An id as a user may type it: `/shop/dump` is `shop.dump`."""
+    """Return the dotted form of an id that a user has typed: `/shop/dump` becomes `shop.dump`."""
     return text.strip("/").replace("/", ".")
 
 
 def split_jobs(definitions: Iterable[Definition]) -> tuple[list[Definition], list[Definition]]:
-    """The apps, pods and groups among what `read` gave, and the result of `as_jobs` for the rest."""
+    """Split the result of `files.read` into two lists: the apps, pods and groups, and the jobs.
+
+    The jobs are normalized by `as_jobs`.
+    """
     definitions = list(definitions)
     others = [definition for definition in definitions if not definition.is_job]
     return others, as_jobs(definition for definition in definitions if definition.is_job)
 
 
 def as_jobs(definitions: Iterable[Definition]) -> list[Definition]:
-    """Single jobs with dotted ids and without read-only fields, also from the output of `job list`.
+    """Return one definition for each job, with a dotted id and without read-only fields.
 
-    Raises UsageError.
+    The output of `job list` is split into its jobs. Raises UsageError if something is not a job, or if an id occurs
+    twice.
     """
     jobs: dict[str, Definition] = {}
     for job in (job for definition in definitions for job in _jobs_in(definition)):
@@ -39,7 +48,11 @@ def as_jobs(definitions: Iterable[Definition]) -> list[Definition]:
 
 
 def one_off(*, cmd: str | None, image: str | None, cpus: float, mem: float, group: str | None) -> Json:
-    """A job for one run. `group` is that of a `deploy` login, whose containers may not use the host's network."""
+    """Return the definition of a job that runs once, with a random id. Marathon removes it some time afterwards.
+
+    `group` is the group to which a user with the right `deploy` is confined. The containers of such a user may not use
+    the host's network, so they get bridge networking.
+    """
     run: Json = {"cpus": cpus, "mem": mem, "disk": 0}
     if cmd:
         run["cmd"] = cmd
@@ -49,6 +62,7 @@ def one_off(*, cmd: str | None, image: str | None, cpus: float, mem: float, grou
 
 
 def _jobs_in(definition: Definition) -> Iterator[Definition]:
+    """Yield the normalized job of a definition, or each job if it is the output of `job list`."""
     listed = definition.body.get("jobs")
     for body in listed if isinstance(listed, list) else [definition.body]:
         if not isinstance(body, dict) or not isinstance(body.get("id"), str) or "run" not in body:

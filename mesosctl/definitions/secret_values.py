@@ -1,7 +1,7 @@
-"""Reads the name and the value of a secret as a user gives them.
+"""Reads and checks the name and the value that a user gives to `mesosctl secret set`.
 
-A value cannot be read back, so whatever an editor or a shell has added to it must be noticed now. No message quotes a
-part of it.
+A secret is a value that Marathon stores for apps. Users cannot read it back, so whatever an editor or a shell has
+added, such as a line ending or a byte-order mark, must be noticed now. No message quotes any part of the value.
 """
 
 from __future__ import annotations
@@ -15,17 +15,22 @@ from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, secret_name, secret
 from mesosctl.support.text import as_it_looks, decoded, invisible_characters, utf16
 
 _MOST_INPUT_BYTES = 2 * (MAX_SECRET_BYTES + len("\ufeff\r\n"))
-"""The longest line in UTF-16."""
+"""The most input that can still be a valid secret: the longest value as a line of UTF-16, with a byte-order mark."""
 _KEPT = "It is stored as it is; --raw silences this warning"
 
 
 class GivenValue(NamedTuple):
+    """The bytes to store as a secret, and the warnings to show to the user."""
+
     data: bytes
     warnings: tuple[str, ...] = ()
 
 
 def checked_name(given: str) -> str:
-    """Raises UsageError, which does not repeat the argument: it might be NAME=VALUE."""
+    """Return a secret's name in its normal form. Raises UsageError if the name is invalid.
+
+    The error does not repeat the name, because the user might have typed NAME=VALUE.
+    """
     if invisible := next(invisible_characters([given], has_comments=False), None):
         raise UsageError(f"the name of the secret has {invisible.description}", fix="type the name again")
     if problem := secret_name_problem(given):
@@ -34,12 +39,16 @@ def checked_name(given: str) -> str:
 
 
 def read_value(source: BinaryIO, *, raw: bool) -> GivenValue:
-    """A single line of text becomes UTF-8 without a byte-order mark and a line ending, unless it is `raw`.
+    """Read a secret's value from a stream.
 
-    Anything else is a file for a program that we do not know, and is kept byte for byte. Raises UsageError.
+    A single line of text is converted to UTF-8, without a byte-order mark and a line ending. Anything else is taken to
+    be a file for a program that we do not know, and is kept byte for byte. With `raw`, every value is kept as it is.
+
+    Raises UsageError if the value is too large, or if it is empty and `raw` is not set.
     """
     data = source.read(_MOST_INPUT_BYTES + 1)
     value = GivenValue(data) if raw or len(data) > _MOST_INPUT_BYTES else _as_meant(data)
+
     if len(value.data) > MAX_SECRET_BYTES:
         what = f"a secret may have at most {MAX_SECRET_BYTES // 1024} KiB"
         raise UsageError(what, fix="let the app fetch a larger file, encrypted with a key that is a secret")
@@ -49,13 +58,21 @@ def read_value(source: BinaryIO, *, raw: bool) -> GivenValue:
 
 
 def _as_meant(data: bytes) -> GivenValue:
+    """Return a single line of text as clean UTF-8, and anything else unchanged.
+
+    Text gets warnings about what the user probably did not intend. Binary data gets none.
+    """
     try:
         text = decoded(data)
     except UnicodeDecodeError:
         return GivenValue(data)
+
     line = text[:-1].removesuffix("\r") if text.endswith("\n") else text
     if utf16(data) and not (text.isascii() or text.endswith("\n")):
-        return GivenValue(data)  # a binary key may begin like a byte-order mark, and most pairs of bytes are letters
+        # This is probably a binary key that happens to begin like a byte-order mark. Most pairs of bytes decode as
+        # letters in UTF-16.
+        return GivenValue(data)
+
     if _is_printable(line):
         return GivenValue(line.encode(), tuple(_invisible(line)))
     if not all(map(_is_printable, text.replace("\r\n", "\n").split("\n"))):
@@ -68,10 +85,12 @@ def _is_printable(line: str) -> bool:
 
 
 def _file_warnings(data: bytes, text: str) -> Iterator[str]:
+    """Yield warnings about the encoding and the line endings of a value that has several lines."""
     if utf16(data):
         yield f"the value is UTF-16 text, which few programs on Linux read. {_KEPT}"
     elif data.startswith(codecs.BOM_UTF8):
         yield f"the value begins with a byte-order mark, which many programs reject. {_KEPT}"
+
     if _is_printable(text.rstrip("\r\n")):
         yield f"the value is one line followed by empty lines, which will be part of a variable. {_KEPT}"
     elif "\r\n" in text:
@@ -79,5 +98,6 @@ def _file_warnings(data: bytes, text: str) -> Iterator[str]:
 
 
 def _invisible(text: str) -> Iterator[str]:
+    """Yield a warning about the first invisible character in the text, if there is one."""
     if invisible := next(invisible_characters(text.split("\n"), has_comments=False), None):
         yield f"line {invisible.line} of the value has {invisible.description}. {_KEPT}"

@@ -1,7 +1,11 @@
-"""A cluster of plain processes on this machine: a master, an agent and Marathon, without root, Docker or SSH.
+"""Starts and stops the local development cluster of `mesosctl dev`.
 
-The processes are those of the bundled runtime. They run in sessions of their own, so Ctrl-C reaches only the command,
-which then stops them in order. A file names them, for `mesosctl dev stop` and for commands that need Marathon.
+The cluster is three plain processes of the bundled runtime on this machine: a master, an agent and Marathon. It needs
+neither root, Docker nor SSH. Each process runs in its own session, so Ctrl-C reaches only the command, which then stops
+them in order.
+
+The *record*, `dev/cluster.json` in the user's state folder, lists the processes and their URLs. `mesosctl dev stop`
+reads it, and so do the commands that need Marathon.
 """
 
 from __future__ import annotations
@@ -31,7 +35,7 @@ from mesosctl.support.polling import wait_until
 
 READY_SECONDS = 60.0
 END_SECONDS = 30.0
-"""Time for the agent to end its tasks, and for each program to exit."""
+"""Seconds that the agent gets to stop its tasks, and that each program gets to exit."""
 POLL_SECONDS = 0.05
 ADDRESS = "127.0.0.1"
 SECRET_KEYS = "secret-keys"
@@ -41,19 +45,19 @@ PORTS = {"master": 5050, "agent": 5051, "marathon": 8080}
 
 @dataclass(frozen=True, slots=True)
 class DevCluster:
-    """A running cluster."""
+    """A development cluster that was started. Its fields are the content of the record."""
 
     processes: Mapping[str, int]
     """Process ids, by program."""
     started: Mapping[str, str]
-    """When each process started, in ticks since boot: its id may belong to another one by now."""
+    """When each process started, in ticks since boot. This detects a process id that has since been reused."""
     urls: Mapping[str, str]
     folder: str
-    """State and logs."""
+    """The folder with the cluster's state and logs."""
     keep: bool
-    """State survives the cluster."""
+    """Whether the folder is kept when the cluster stops."""
     docker: bool
-    """Apps with images can run."""
+    """Whether Docker is available, so that apps with images can run."""
     docker_socket: str = DEFAULT_SOCKET
 
     def log(self, program: str) -> Path:
@@ -64,12 +68,15 @@ class DevCluster:
         return bool(started) and _started(self.processes[program]) == started
 
     def ended(self) -> str:
-        """The first program that is not running any more, or ""."""
+        """Return the name of the first program that is no longer running, or "" if all are running."""
         return next((program for program in self.processes if not self.alive(program)), "")
 
 
 def recorded() -> DevCluster | None:
-    """The cluster that this user has started and not stopped. Its programs may have crashed, and its tasks run on."""
+    """Return the cluster that this user has started and not stopped, or None.
+
+    Its programs may have crashed, and its tasks may still be running.
+    """
     try:
         return DevCluster(**json.loads(_file().read_text(encoding="utf-8")))
     except (OSError, ValueError, TypeError):
@@ -77,33 +84,38 @@ def recorded() -> DevCluster | None:
 
 
 def running() -> DevCluster | None:
-    """The cluster that runs on this machine for this user."""
+    """Return this user's cluster if at least one of its programs is running, and otherwise None."""
     cluster = recorded()
     return cluster if cluster and any(cluster.alive(program) for program in cluster.processes) else None
 
 
 def refuse_second() -> None:
-    """Raises RefusedError if a cluster is running."""
+    """Raise RefusedError if a cluster is already running."""
     if before := running():
         raise RefusedError(f"a cluster is already running: {before.urls['marathon']}", fix="stop it: mesosctl dev stop")
 
 
 def start(*, keep: bool) -> DevCluster:
-    """Start a cluster, and return once it can run apps. With `keep`, with the state of the last one that was kept.
+    """Start a cluster, and return it once it can run apps.
 
-    Raises RefusedError if one is running already, and MesosctlError if a program does not start.
+    With `keep`, it resumes the state of the last cluster that was started with `keep`. What a crashed cluster has left
+    is cleaned up first. Raises RefusedError if a cluster is already running, and MesosctlError if a program does not
+    start.
     """
     refuse_second()
     if crashed := recorded():
         stop(crashed)
+
     home = _file().parent
     home.mkdir(parents=True, exist_ok=True, mode=0o700)
     folder = home / "kept" if keep else Path(tempfile.mkdtemp(prefix="run-", dir=home))
     folder.mkdir(exist_ok=True, mode=0o700)
+
     docker_socket = reachable_socket()
     docker = bool(docker_socket)
     ports = _ports()
     urls = {program: f"http://localhost:{port}" for program, port in ports.items()}
+
     made: dict[str, int] = {}
     try:
         for program, arguments in _arguments(folder, ports, docker_socket).items():
@@ -123,7 +135,8 @@ def start(*, keep: bool) -> DevCluster:
     except BaseException as error:
         for process in made.values():
             _signal(process, signal.SIGTERM)
-        if isinstance(error, KeyboardInterrupt):  # after an error the logs stay, until the next start
+        # Clean up completely only after Ctrl-C. After an error, the logs stay until the next start.
+        if isinstance(error, KeyboardInterrupt):
             started = {program: _started(process) for program, process in made.items()}
             stop(DevCluster(processes=made, started=started, urls=urls, folder=str(folder), keep=keep, docker=docker))
         raise
@@ -131,13 +144,15 @@ def start(*, keep: bool) -> DevCluster:
 
 
 def stop(cluster: DevCluster) -> None:
-    """End the apps and the programs, and delete the state unless it is kept."""
+    """Stop the apps and the programs, and delete the cluster's folder unless it is to be kept."""
     with _locked():
-        # Marathon first: it would replace the tasks. The agent ends them on SIGUSR1; on SIGTERM they keep running.
+        # Stop Marathon first, because it would replace the tasks. The agent kills its tasks on SIGUSR1, whereas SIGTERM
+        # would leave them running.
         _end(cluster, "marathon", signal.SIGTERM)
         if not _end(cluster, "agent", signal.SIGUSR1):
             _end_tasks(cluster)
         _end(cluster, "master", signal.SIGTERM)
+
         if cluster.docker:
             remove_containers(cluster.docker_socket, f"{cluster.folder}/agent")
         _file().unlink(missing_ok=True)
@@ -146,32 +161,42 @@ def stop(cluster: DevCluster) -> None:
 
 
 def was_stopped(cluster: DevCluster) -> bool:
-    """Whether another command has stopped the cluster. Waits for one that is doing so."""
+    """Return whether another command has stopped the cluster. If one is stopping it right now, wait for that."""
     with _locked():
         return recorded() != cluster
 
 
 def _locked() -> AbstractContextManager[None]:
+    """Return a context manager that holds the lock on the folder of the record."""
     return state_folder(ClusterState(_file().parent))
 
 
 def _end(cluster: DevCluster, program: str, number: int) -> bool:
-    """Let a program exit. Returns False if it had crashed, or had to be killed."""
+    """Send a signal to a program and wait for it to exit, or kill it after `END_SECONDS`.
+
+    Return False if the program had already crashed, or had to be killed.
+    """
     if not cluster.alive(program):
         return False
+
     _signal(cluster.processes[program], number)
     if wait_until(lambda: not cluster.alive(program), timeout=END_SECONDS, interval=POLL_SECONDS):
         return True
+
     _signal(cluster.processes[program], signal.SIGKILL)
     wait_until(lambda: not cluster.alive(program), timeout=END_SECONDS, interval=POLL_SECONDS)
     return False
 
 
 def _end_tasks(cluster: DevCluster) -> None:
-    """Kill the tasks of an agent that crashed. A new agent finds them in the checkpoints, kills them and exits."""
+    """Kill the tasks of an agent that crashed.
+
+    This starts a new agent with `--recover=cleanup`, which finds the tasks in the checkpoints, kills them and exits.
+    """
     folder = Path(cluster.folder)
     if not (folder / "agent" / "meta").exists():
         return
+
     ports = {program: int(url.rpartition(":")[2]) for program, url in cluster.urls.items()}
     arguments = _arguments(folder, ports, cluster.docker_socket if cluster.docker else "")["agent"]
     process = _spawn("agent", [*arguments, "--recover=cleanup"], folder)
@@ -180,7 +205,7 @@ def _end_tasks(cluster: DevCluster) -> None:
 
 
 def last_lines(cluster: DevCluster, program: str, count: int = 10) -> str:
-    """The end of a program's log."""
+    """Return the last lines of a program's log, or "" if it cannot be read."""
     try:
         lines = cluster.log(program).read_text(encoding="utf-8", errors="replace").splitlines()
     except OSError:
@@ -193,8 +218,13 @@ def _file() -> Path:
 
 
 def _arguments(folder: Path, ports: Mapping[str, int], docker_socket: str) -> dict[str, list[str]]:
+    """Return the command-line arguments of each program, in the order in which the programs are started.
+
+    `docker_socket` is empty if Docker is not available.
+    """
     master = f"{ADDRESS}:{ports['master']}"
     common = [f"--ip={ADDRESS}", "--hostname=localhost", "--owner_only"]
+
     return {
         "master": [*common, f"--port={ports['master']}", f"--work_dir={folder}/master", "--cluster=dev"],
         "agent": [
@@ -206,7 +236,7 @@ def _arguments(folder: Path, ports: Mapping[str, int], docker_socket: str) -> di
             *(["--containerizers=docker,mesos", f"--docker_socket={docker_socket}"] if docker_socket else []),
             "--no-switch_user",
             "--task_log_size=10MB",
-            # An executor in a container may have another uid, and is then known by its token.
+            # An executor in a container may run under another uid, so the agent must recognize it by a token.
             f"--jwt_secret_key={folder}/{EXECUTOR_KEY}",
             "--authenticate_http_executors",
         ],
@@ -227,9 +257,14 @@ def _arguments(folder: Path, ports: Mapping[str, int], docker_socket: str) -> di
 
 
 def _spawn(program: str, arguments: list[str], folder: Path) -> int:
+    """Start a program of the runtime in the background, and return its process id.
+
+    The key files that its arguments refer to are created first, if they are missing.
+    """
     for key in (folder / EXECUTOR_KEY, folder / SECRET_KEYS):
         if not key.exists():
             write_private(key, secrets.token_hex(32))
+
     with (folder / f"{program}.log").open("ab") as log:
         process = subprocess.Popen(
             [sys.executable, "-m", f"mesosctl.runtime.{program}", *arguments],
@@ -242,6 +277,11 @@ def _spawn(program: str, arguments: list[str], folder: Path) -> int:
 
 
 def _wait_until_ready(cluster: DevCluster) -> None:
+    """Wait until the agent and Marathon have registered with the master.
+
+    Raises MesosctlError if a program exits, or after `READY_SECONDS`.
+    """
+
     def ready() -> bool:
         if program := cluster.ended():
             raise MesosctlError(f"{program} did not start:\n{last_lines(cluster, program)}")
@@ -253,6 +293,7 @@ def _wait_until_ready(cluster: DevCluster) -> None:
 
 
 def _get(url: str) -> Mapping[str, object]:
+    """Return the JSON at a URL, or an empty mapping on any error. No proxy is used."""
     try:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=5) as answer:
             document: Mapping[str, object] = json.load(answer)
@@ -262,7 +303,8 @@ def _get(url: str) -> Mapping[str, object]:
 
 
 def _ports() -> dict[str, int]:
-    """The usual port of each program, or a free one if that is taken."""
+    """Return the usual port of each program, or a free one if that is taken."""
+    # The sockets stay bound until the end, so that the kernel does not pick the same free port twice.
     ports, held = {}, []
     for program, usual in PORTS.items():
         for port in (usual, 0):
@@ -273,6 +315,7 @@ def _ports() -> dict[str, int]:
                 listener.bind((ADDRESS, port))
                 ports[program] = listener.getsockname()[1]
                 break
+
     for listener in held:
         listener.close()
     return ports
@@ -284,9 +327,11 @@ def _signal(process: int, number: int) -> None:
 
 
 def _started(process: int) -> str:
-    """The start time of a process, "" if it has ended (field 22 of /proc/PID/stat; a zombie has ended too)."""
+    """Return the start time of a process (field 22 of /proc/PID/stat), or "" if it has exited or is a zombie."""
+    # Reap the process if it is our child and has exited.
     with suppress(ChildProcessError):
         os.waitpid(process, os.WNOHANG)
+
     try:
         fields = Path(f"/proc/{process}/stat").read_text(encoding="ascii", errors="replace").rpartition(")")[2].split()
     except OSError:

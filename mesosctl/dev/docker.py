@@ -1,4 +1,4 @@
-"""The Docker engine of `mesosctl dev`: finds its socket, and removes the containers that the agent has left."""
+"""Finds the Docker engine for the local cluster of `mesosctl dev`, and removes the containers that its agent left."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ AGENT_LABEL = "mesos.agent.work_dir"
 
 
 def reachable_socket() -> str:
-    """The socket of the engine that `docker` would use, or "" if this user cannot connect to it.
+    """Return the socket of the engine that `docker` would use, or "" if this user cannot connect to it.
 
-    An engine on another machine does not count, because containers mount their sandboxes from this one.
+    An engine on another machine does not count, because containers mount their sandboxes from this machine.
     """
     scheme, _, path = (os.environ.get("DOCKER_HOST") or f"unix://{DEFAULT_SOCKET}").partition("://")
     if scheme == "unix":
@@ -28,7 +28,10 @@ def reachable_socket() -> str:
 
 
 def remove_containers(path: str, work_dir: str) -> None:
-    """Remove the containers of the agent with this work directory, unless the engine is gone."""
+    """Remove the containers of the agent that has this work directory. `path` is the engine's socket.
+
+    Errors are ignored, since the engine may be gone.
+    """
     engine = HttpServer("http://docker", dial=lambda host, port: _connect(path))
     query = {"all": "true", "filters": json.dumps({"label": [f"{AGENT_LABEL}={work_dir}"]})}
     with suppress(MesosctlError, ValueError), closing(engine):

@@ -1,13 +1,19 @@
-"""The runtime that mesosctl ships, packed as a prefix like that of Apache Mesos, for the Python of a host.
+"""Packs the runtime, mesosctl's own implementation of Mesos and Marathon, into an archive for a host.
+
+The archive is called a *bundle*. There is one for each *platform*: a Python, an architecture and a C library. It is
+laid out like an installation prefix of Apache Mesos. "The guide" is the install guide, docs/install-guide.md.
 
     sbin/         mesos-master, mesos-agent and the guide's start scripts
     libexec/      mesos-executor
     marathon/     bin/start, and the guide's app as an example
     etc/mesos/    the templates of the guide's files
-    lib/mesosctl/ a virtual environment around the host's Python with the runtime and what it needs
+    lib/mesosctl/ a virtual environment around the host's Python, with the runtime and its dependencies
 
-It uses nothing of the host but its Python, and works wherever it is unpacked. The same content always gives the same
-bytes, so a digest identifies a version. Archives are kept in the cluster's state folder.
+A bundle needs nothing from the host but its Python, and works wherever it is unpacked. The same content always gives
+the same bytes, so a digest identifies a version.
+
+Bundles are cached in the cluster's state folder as `DIGEST.tar.gz`. Next to each is a *mark*, `FINGERPRINT.sha256`,
+which is named after a fingerprint of the bundle's inputs and contains the digest.
 """
 
 from __future__ import annotations
@@ -38,18 +44,19 @@ from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.mesos.python import platform_of, runs_bundled
 
 FORMAT = "3"
-"""Format of the archive. A change invalidates the archives in the cache."""
+"""The version of the archive's format. Changing it invalidates the cached archives."""
 KEPT = 4
-"""Archives that the state folder keeps."""
+"""The number of archives that the cache keeps."""
 COMPRESSION = 4
-"""gzip's level. The default takes twice as long for 4 % less, while all hosts wait."""
+"""gzip's compression level. The default takes twice as long to save 4 %, and all hosts wait meanwhile."""
 MTIME = 315532800
-"""1980-01-01, of every file."""
+"""The modification time of every file in the archive: 1980-01-01."""
 
 LAUNCHERS = {
     **{program.path: program.module for program in runtime_programs.ALL},
     "libexec/mesos/mesos-executor": "mesosctl.runtime.executor",
 }
+"""The Python module that each launcher script runs, by the script's path in the archive."""
 LINKS = {
     "sbin/mesos-slave": "mesos-agent",
     "sbin/mesos-start-slaves.sh": "mesos-start-agents.sh",
@@ -78,9 +85,9 @@ class ArchiveEntry:
 
 
 def ensure(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """The cluster with the bundles for its hosts (`facts` by host name), packed first where that is needed.
+    """Return the cluster with a bundle for each platform among the hosts that run the bundled runtime.
 
-    Raises MesosctlError.
+    `facts` is keyed by host name. Bundles that are not cached are packed first. Raises MesosctlError if that fails.
     """
     bundles: dict[Platform, Bundle] = {}
     for host in cluster.hosts:
@@ -93,22 +100,26 @@ def ensure(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
 
 
 def bundle(platform: Platform, folder: Path, cluster: Cluster | None = None) -> Bundle:
-    """The bundle for a platform: kept in a folder, or packed into it. Downloads may use the `cluster`'s proxy.
+    """Return the bundle for a platform from the cache in `folder`, packing it first if it is missing or damaged.
 
-    Raises MesosctlError.
+    Dependencies are downloaded if those installed here do not run on the platform, possibly through the proxy of
+    `cluster`. Raises MesosctlError if the download or the packing fails.
     """
     with ExitStack() as stack:
         try:
             folder.mkdir(parents=True, exist_ok=True, mode=0o700)
             mark = folder / f"{_fingerprint(platform)}.sha256"
             if mark.exists() and _is_whole(path := folder / f"{mark.read_text()}.tar.gz"):
+                # The mark's modification time records the last use, for `_evict_old_bundles`.
                 os.utime(mark)
                 return Bundle(path, path.name.removesuffix(".tar.gz"), __version__)
+
             if dependencies.installed_fits(platform):
                 packages = list(dependencies.needed(platform).found.values())
             else:
                 target = stack.enter_context(tempfile.TemporaryDirectory(dir=folder))
                 packages = dependencies.fetch(platform, Path(target), cluster)
+
             data = pack(entries(platform, dependencies.files(packages)))
             digest = hashlib.sha256(data).hexdigest()
             path = folder / f"{digest}.tar.gz"
@@ -121,17 +132,20 @@ def bundle(platform: Platform, folder: Path, cluster: Cluster | None = None) -> 
 
 
 def _is_whole(archive: Path) -> bool:
-    """Whether a kept bundle still has the checksum that is its name."""
+    """Return whether a cached bundle exists, and still has the checksum that its name states."""
     return archive.exists() and archive.name == f"{hashlib.sha256(archive.read_bytes()).hexdigest()}.tar.gz"
 
 
 def is_for(platform: Platform, version: str, interpreter: str, architecture: str) -> bool:
-    """Whether a bundle that `version` packed for a Python runs on a platform."""
+    """Return whether a bundle that mesosctl `version` packed for this interpreter and architecture suits a platform."""
     return (version, interpreter, architecture) == (__version__, platform.interpreter, platform.architecture)
 
 
 def adopt(platform: Platform, folder: Path, archive: BinaryIO, digest: str) -> None:
-    """Keep a bundle that this release has packed on another machine, if this one would have to fetch packages."""
+    """Add a bundle to the cache that the same release of mesosctl has packed on another machine.
+
+    This is done only if the platform has no cached bundle, and packing one here would require a download.
+    """
     mark = folder / f"{_fingerprint(platform)}.sha256"
     if not mark.exists() and not dependencies.installed_fits(platform):
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -140,10 +154,14 @@ def adopt(platform: Platform, folder: Path, archive: BinaryIO, digest: str) -> N
 
 
 def entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) -> dict[str, ArchiveEntry]:
-    """All files of the prefix by path; `packages` are the files of site-packages."""
+    """Return all files and links of a bundle, by their path in it.
+
+    `packages` maps the path of each dependency's file below site-packages to that file on this machine.
+    """
     environment = "lib/mesosctl"
     site = f"{environment}/lib/python{platform.python[0]}.{platform.python[1]}/site-packages"
     home = platform.interpreter.rpartition("/")[0]
+
     content = {
         f"{environment}/pyvenv.cfg": ArchiveEntry(f"home = {home}\ninclude-system-site-packages = false\n".encode()),
         f"{environment}/bin/python3": ArchiveEntry(link=platform.interpreter),
@@ -153,10 +171,12 @@ def entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) -> dict[
             for path, source in packages.items()
         },
     }
+
     for path, file in _own_files():
         content[f"{site}/{path}"] = ArchiveEntry(file.read_bytes())
     for path, file in _tree(importlib.resources.files(__package__).joinpath("prefix"), ""):
         content[path] = ArchiveEntry(file.read_bytes(), path.startswith("sbin/"))
+
     for path, module in LAUNCHERS.items():
         launcher = LAUNCHER.format(module=module, path=path, first_step=FIRST_STEPS.get(path, ""))
         content[path] = ArchiveEntry(launcher.encode(), executable=True)
@@ -164,7 +184,7 @@ def entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) -> dict[
 
 
 def pack(content: Mapping[str, ArchiveEntry]) -> bytes:
-    """A gzipped tarball: the same content makes the same bytes, whoever packs it and when."""
+    """Return the entries as a gzipped tarball. The same content gives the same bytes, whoever packs it and when."""
     data = io.BytesIO()
     with (
         gzip.GzipFile(filename="", mode="wb", compresslevel=COMPRESSION, fileobj=data, mtime=0) as compressed,
@@ -182,7 +202,7 @@ def pack(content: Mapping[str, ArchiveEntry]) -> bytes:
 
 
 def _own_files() -> Iterator[tuple[str, Traversable]]:
-    """The runtime, what it shares with the toolkit, and the package that both are in."""
+    """Yield the path and the file of each part of mesosctl that hosts need: `runtime/`, `shared/` and `__init__.py`."""
     root = importlib.resources.files("mesosctl")
     yield "mesosctl/__init__.py", root.joinpath("__init__.py")
     for package in ("runtime", "shared"):
@@ -190,15 +210,20 @@ def _own_files() -> Iterator[tuple[str, Traversable]]:
 
 
 def _tree(folder: Traversable, prefix: str) -> Iterator[tuple[str, Traversable]]:
+    """Yield each file below a folder with its path, which begins with `prefix`. Bytecode and Markdown are skipped."""
     for item in sorted(folder.iterdir(), key=lambda item: item.name):
-        if item.is_file() and not item.name.endswith((".pyc", ".md")):  # only a checkout has the reading guides
+        # The Markdown files are guides to the source, which only a checkout has.
+        if item.is_file() and not item.name.endswith((".pyc", ".md")):
             yield prefix + item.name, item
         elif item.is_dir() and item.name != "__pycache__":
             yield from _tree(item, f"{prefix}{item.name}/")
 
 
 def _fingerprint(platform: Platform) -> str:
-    """A fingerprint of a bundle's inputs, computed without reading their content."""
+    """Return a hash of everything that goes into a platform's bundle, as the key of the cache.
+
+    Files count with their size and modification time, so that they need not be read.
+    """
     parts = [
         FORMAT,
         repr(platform),
@@ -209,20 +234,23 @@ def _fingerprint(platform: Platform) -> str:
         repr(FIRST_STEPS),
     ]
     parts += _installed_versions(platform)
+
     own = [*_own_files(), *_tree(importlib.resources.files(__package__).joinpath("prefix"), "")]
     for path, file in own:
         about = os.stat(str(file))
         parts.append(f"{path} {about.st_size} {about.st_mtime_ns}")
+
     return hashlib.sha256("\n".join(parts).encode()).hexdigest()[:32]
 
 
-@functools.cache  # a bootstrap asks for its plan and again for its run
+# Cached, because a bootstrap needs this once for its plan and again for its run.
+@functools.cache
 def _installed_versions(platform: Platform) -> tuple[str, ...]:
     return tuple(f"{name} {distribution.version}" for name, distribution in dependencies.needed(platform).found.items())
 
 
 def _forget_old(folder: Path) -> None:
-    """Remove the least recently used archives."""
+    """Delete all but the `KEPT` most recently used bundles, and their marks."""
     marks = sorted(folder.glob("*.sha256"), key=lambda path: path.stat().st_mtime, reverse=True)
     kept = {f"{mark.read_text()}.tar.gz" for mark in marks[:KEPT]}
     for mark in marks[KEPT:]:

@@ -1,6 +1,8 @@
-"""This machine's source of Debian's or Ubuntu's packages, for hosts of the lab and for bundles.
+"""Finds the Debian or Ubuntu mirrors and the apt settings that this machine uses.
 
-Reads apt's own files: sources.list(5) in both of its forms, and the settings that `apt-config dump` prints.
+The lab's hosts (local containers for trying mesosctl) and the bundles for hosts without internet download their
+packages the same way, so they work behind the same mirror or proxy. The module reads sources.list(5) in both of its
+formats, and the output of `apt-config dump`.
 """
 
 from __future__ import annotations
@@ -28,12 +30,15 @@ PUBLIC = {
     "debian": (ARCHIVE, SECURITY),
     "ubuntu": ("http://archive.ubuntu.com/ubuntu", "http://security.ubuntu.com/ubuntu"),
 }
-"""The public mirrors of each distribution: packages, and their security updates."""
+"""For each distribution, the public mirror of its packages and that of its security updates."""
 
 INHERITED = re.compile(r"Acquire::(?:(?:http|https|ftp)(?:::|\s)|Check-Valid-Until\s|Check-Date\s)")
-"""Settings that decide whether packages can be fetched: proxies, certificates, a mirror's frozen dates."""
+"""Matches the apt settings that decide whether downloads work: proxies, certificates, and checks of a mirror's
+dates.
+"""
 
 ONE_LINE = re.compile(r"deb\s+(?:\[[^\]]*\]\s+)?(https?://\S+)\s+(\S+)")
+"""Matches an entry of a sources.list in the one-line format, and captures its URI and its suite."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +50,7 @@ class PackageSource:
     settings: str
     """Lines of an apt.conf."""
     release: Release = Release.BOOKWORM
-    """Debian release of the hosts. This machine may have another one."""
+    """The Debian release of the lab's hosts. This machine may run a different one."""
 
     @property
     def sources_list(self) -> str:
@@ -58,29 +63,37 @@ class PackageSource:
 
 
 def package_source(etc: Path = Path("/etc"), release: Release = Release.BOOKWORM) -> PackageSource:
-    """This machine's package source for a release, or Debian's public mirror on other systems."""
+    """Return this machine's Debian mirrors and apt settings. If it does not run Debian, the mirrors are the public
+    ones.
+    """
     return PackageSource(*mirrors("debian", etc), inherited_settings(), release)
 
 
 def mirrors(distribution: str, etc: Path = Path("/etc")) -> tuple[str, str]:
-    """This machine's mirrors of a distribution (`debian` or `ubuntu`) and of its security updates; the public ones on
-    other systems."""
+    """Return the URLs of the package mirror and the security mirror for `debian` or `ubuntu`.
+
+    These are this machine's own mirrors if it runs that distribution, and otherwise the public ones.
+    """
     archive, security = PUBLIC[distribution]
     if re.search(rf'^ID="?{distribution}"?$', _read(etc / "os-release"), re.MULTILINE):
         entries = list(_entries(etc / "apt"))
-        # Others serve suites named after a release too; only the distribution has its updates beside them.
+        # Third-party repositories also name their suites after a release. Only the distribution's own mirror has an
+        # `-updates` suite as well.
         archive = next((uri for uri, suite in entries if suite.endswith("-updates")), archive)
         security = next((uri for uri, suite in entries if suite.endswith("-security")), security)
     return archive, security
 
 
 def _entries(apt: Path) -> Iterator[tuple[str, str]]:
-    """(address, suite) of every http(s) source with Debian's component `main`, in apt's order."""
+    """Yield the URI and the suite of every HTTP(S) source that has the component `main`, in apt's order."""
+    # The one-line format.
     for path in [apt / "sources.list", *sorted((apt / "sources.list.d").glob("*.list"))]:
         for line in _read(path).splitlines():
             match = ONE_LINE.match(line.strip())
             if match and " main" in line:
                 yield match[1].rstrip("/"), match[2]
+
+    # The deb822 format, with one stanza for each source.
     for path in sorted((apt / "sources.list.d").glob("*.sources")):
         text = re.sub(r"^#.*\n", "", _read(path), flags=re.MULTILINE)
         for stanza in re.split(r"\n\s*\n", text):
@@ -88,10 +101,12 @@ def _entries(apt: Path) -> Iterator[tuple[str, str]]:
                 key.lower(): re.sub(r"\s+", " ", value).strip()
                 for key, value in re.findall(r"^([\w-]+):(.*(?:\n[ \t].*)*)", stanza, re.MULTILINE)
             }
+
             if "deb" not in fields.get("types", "").split() or "main" not in fields.get("components", "").split():
                 continue
             if fields.get("enabled", "yes").lower() in {"no", "false", "0"}:
                 continue
+
             for uri in fields.get("uris", "").split():
                 if uri.startswith("http"):
                     for suite in fields.get("suites", "").split():
@@ -99,7 +114,7 @@ def _entries(apt: Path) -> Iterator[tuple[str, str]]:
 
 
 def inherited_settings() -> str:
-    """Lines of an apt.conf with which packages can be fetched here."""
+    """Return the settings of this machine's apt that downloads depend on, as lines of an apt.conf; "" without apt."""
     try:
         dump = subprocess.run(["apt-config", "dump"], capture_output=True, text=True, check=True).stdout
     except (OSError, subprocess.CalledProcessError):

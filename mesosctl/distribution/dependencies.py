@@ -1,10 +1,14 @@
-"""The packages that the runtime needs from PyPI, as files for the Python of a host.
+"""Collects the PyPI packages that mesosctl's runtime needs, in builds that run on a given host.
 
-What a package requires depends on the Python and the machine that it runs on, so requirements are read for the host.
-Where all of them are installed on this control machine, and in a build that runs on the host, those files are taken.
-Otherwise pip fetches the same versions for the host's Python, with the control machine's own settings or else through
-the inventory's proxy; hosts fetch nothing. Metadata: "Dependency specifiers", "Recording installed projects" and
-"Platform compatibility tags" of packaging.python.org.
+`bundled.py` packs these files together with the runtime, so that hosts download nothing. A package's requirements
+depend on the Python and the machine that it runs on, so they are evaluated for the host's `Platform`.
+
+If all packages are installed on this machine, in builds that also run on the host, the installed files are used.
+Otherwise pip downloads the same versions for the host's Python. It first uses this machine's own settings, and then the
+inventory's proxy.
+
+The metadata is specified in "Dependency specifiers", "Recording installed projects" and "Platform compatibility tags"
+at packaging.python.org.
 """
 
 from __future__ import annotations
@@ -33,37 +37,44 @@ from mesosctl.tasks.common import proxy_url
 DIRECT = ("aiohttp", "cronsim", "cryptography", "kazoo", "msgspec", "protobuf", "regex", "tzdata")
 """Packages that the runtime imports."""
 ARCHITECTURES = ("x86_64", "aarch64")
-"""Those for which all of them are published as wheels."""
+"""The architectures for which all of the runtime's dependencies are published as wheels."""
 
 _NOT_NEEDED = {".c", ".cpp", ".h", ".pxd", ".pxi", ".pyc", ".pyi", ".pyx"}
 _OF_THE_INSTALLATION = {"INSTALLER", "RECORD", "REQUESTED", "direct_url.json"}
 """Files of `.dist-info` that describe the installation on this machine. Licences and metadata are kept."""
 _OLDER_NAMES = {"manylinux1": (2, 5), "manylinux2010": (2, 12), "manylinux2014": (2, 17)}
+"""The legacy names of manylinux tags, with the version of glibc that each requires."""
 _TIMEOUT = 600
-"""Seconds for pip."""
+"""Seconds that one call of pip may take."""
 _NEUTRAL_OPTIONS = ("--no-user", "--prefix=", "--root=/")
-"""They undo settings of the user's pip.conf or environment that conflict with `--target`, or install somewhere else.
-Settings that say where packages come from, or which ones are allowed, stay in effect."""
+"""Options that undo settings in the user's pip.conf or environment which conflict with `--target`, or would install
+somewhere else. Settings that say where packages come from, or which ones are allowed, stay in effect.
+"""
 _NEUTRAL_VARIABLES = {"PIP_DRY_RUN": "0", "PIP_REQUIRE_VIRTUALENV": "0", "PIP_REQUIRE_VENV": "0"}
-"""The same for settings that no option can switch off. A variable takes precedence over pip.conf."""
+"""Variables that undo such settings where no option can. A variable takes precedence over pip.conf."""
 
 
 @dataclass(slots=True)
 class PythonDependencies:
-    """The runtime's direct and indirect dependencies on a host, as far as they are among the given packages."""
+    """The runtime's direct and indirect dependencies on a platform, split into those that were found and the rest."""
 
     found: dict[str, metadata.Distribution] = field(default_factory=dict)
-    """By name."""
+    """The installed packages, by name."""
     missing: dict[str, SpecifierSet] = field(default_factory=dict)
-    """Names of missing requirements, and the versions that would do."""
+    """The acceptable versions of each package that is not installed, by name."""
 
 
 def needed(wanted: Platform, folders: Sequence[Path] | None = None) -> PythonDependencies:
-    """The packages that a platform needs from some folders, or from this environment if `None`."""
+    """Follow the runtime's requirements on a platform, and return which packages are installed and which are missing.
+
+    Packages are looked up in `folders`, or in this Python environment if that is None. The requirements of a missing
+    package are unknown, and so are not followed.
+    """
     path = sys.path if folders is None else [str(folder) for folder in folders]
     result = PythonDependencies()
     waiting = [Requirement(name) for name in DIRECT]
     seen: set[tuple[str, frozenset[str]]] = set()
+
     while waiting:
         requirement = waiting.pop()
         name = canonicalize_name(requirement.name)
@@ -71,18 +82,20 @@ def needed(wanted: Platform, folders: Sequence[Path] | None = None) -> PythonDep
             there = next(iter(metadata.distributions(name=name, path=path)), None)
             if there:
                 result.found[name] = there
+
         if name not in result.found:
             result.missing[name] = result.missing.get(name, SpecifierSet()) & requirement.specifier
         elif (mark := (name, frozenset(requirement.extras))) not in seen:
             seen.add(mark)
             waiting += _requirements(result.found[name], requirement.extras, wanted)
+
     return PythonDependencies(dict(sorted(result.found.items())), dict(sorted(result.missing.items())))
 
 
 def _requirements(
     distribution: metadata.Distribution, extras: Iterable[str], wanted: Platform
 ) -> Iterator[Requirement]:
-    """The requirements of a distribution on a platform, with some of its extras."""
+    """Yield the requirements of a package that apply on a platform, including those of the given extras."""
     environments = [{**environment, "extra": extra} for environment in _environments(wanted) for extra in ("", *extras)]
     for text in distribution.requires or ():
         requirement = Requirement(text)
@@ -91,7 +104,10 @@ def _requirements(
 
 
 def _environments(wanted: Platform) -> Iterator[dict[str, str]]:
-    """Values of environment markers for such a host, with the lowest and the highest patch release it may have."""
+    """Yield the values of the environment markers on a platform.
+
+    The patch release of the host's Python is unknown, so there is one set for the lowest and one for the highest.
+    """
     version = f"{wanted.python[0]}.{wanted.python[1]}"
     for patch in ("0", "99"):
         yield {
@@ -110,7 +126,7 @@ def _environments(wanted: Platform) -> Iterator[dict[str, str]]:
 
 
 def installed_fits(wanted: Platform) -> bool:
-    """Whether the packages installed on this machine are complete and run on such a host."""
+    """Return whether all dependencies are installed on this machine, in builds that run on the platform."""
     there = needed(wanted)
     tags = _supported(wanted)
     return not there.missing and all(_fits(distribution, tags) for distribution in there.found.values())
@@ -125,11 +141,13 @@ def _fits(distribution: metadata.Distribution, supported: set[Tag]) -> bool:
 
 
 def _supported(wanted: Platform) -> set[Tag]:
-    """The tags of all builds that run on such a host."""
+    """Return the wheel tags of all builds that run on a platform."""
     platforms = _platforms(wanted)
     here = " ".join(platform.libc_ver())
     if sys.platform == "linux" and wanted.libc.startswith("glibc ") and _version(here) <= _version(wanted.libc):
-        platforms.append(f"linux_{wanted.architecture}")  # built on this machine
+        # A package that was compiled on this machine has this tag. It runs with the same or a newer glibc.
+        platforms.append(f"linux_{wanted.architecture}")
+
     interpreter = _interpreter(wanted)
     tags = set(cpython_tags(wanted.python, abis=[interpreter], platforms=platforms))
     return tags | set(compatible_tags(wanted.python, interpreter, platforms))
@@ -140,21 +158,23 @@ def _interpreter(wanted: Platform) -> str:
 
 
 def _version(libc: str) -> tuple[int, int]:
+    """Return the version in a text such as `glibc 2.36`, or (0, 0) if it has none."""
     match = re.search(r"(\d+)\.(\d+)$", libc)
     return (int(match[1]), int(match[2])) if match else (0, 0)
 
 
 def fetch(wanted: Platform, folder: Path, cluster: Cluster | None = None) -> list[metadata.Distribution]:
-    """Have pip fetch what such a host needs into a folder, in the versions that are installed here.
+    """Download the dependencies for a platform into a folder with pip, in the versions that are installed here.
 
-    The control machine may be outside the hosts' network, so the cluster's proxy is the second choice. Raises
-    MesosctlError.
+    This machine may be outside the hosts' network, so the cluster's proxy is tried only after this machine's own
+    settings have failed. Return the downloaded packages. Raises MesosctlError if pip fails.
     """
     own = trust.pip_environment(cluster.proxy.authorities if cluster else (), folder)
     if not (cluster and cluster.proxy.configured):
         return _fetch(wanted, folder, own)
+
     try:
-        # Where a firewall drops packets, pip's five retries would delay the second choice by minutes.
+        # Retry only once. Where a firewall drops packets, pip's five retries would delay the proxy by minutes.
         return _fetch(wanted, folder / "own", {"PIP_RETRIES": "1", **own})
     except MesosctlError as first:
         unproxied = {name: value for name, value in own.items() if not name.lower().endswith("_proxy")}
@@ -166,10 +186,14 @@ def fetch(wanted: Platform, folder: Path, cluster: Cluster | None = None) -> lis
 
 
 def _fetch(wanted: Platform, folder: Path, environment: Mapping[str, str]) -> list[metadata.Distribution]:
-    """Fetch each package by name, and then those that they require on the host: pip would read the requirements for
-    the Python that it runs in."""
+    """Download the dependencies in rounds, each into a new subfolder, and return the packages.
+
+    Each round downloads what the packages of the earlier rounds require on the host. pip cannot follow the requirements
+    itself, because it would evaluate them for the Python that it runs in.
+    """
     here = needed(wanted)
     missing = {**dict.fromkeys(here.found, SpecifierSet()), **here.missing}
+
     folders: list[Path] = []
     while missing:
         folders.append(folder / str(len(folders)))
@@ -177,17 +201,20 @@ def _fetch(wanted: Platform, folder: Path, environment: Mapping[str, str]) -> li
         before, missing = missing, needed(wanted, folders).missing
         if again := before.keys() & missing.keys():
             raise MesosctlError(f"pip fetched no {', '.join(sorted(again))}", where=str(folders[-1]))
+
     return list(needed(wanted, folders).found.values())
 
 
 def _version_of(name: str, versions: SpecifierSet) -> str:
-    """The requirement for pip: the version that is installed here, otherwise any that is allowed."""
+    """Return the requirement for pip: the version that is installed here, or else any of `versions`."""
     here = next(iter(metadata.distributions(name=name)), None)
     return f"{name}=={here.version}" if here else f"{name}{versions}"
 
 
 def _pip(wanted: Platform, folder: Path, packages: Iterable[str], environment: Mapping[str, str]) -> None:
-    """Install packages, without their requirements, for another Python into a folder. Raises MesosctlError."""
+    """Install wheels for another platform into a folder, without their requirements. Raises MesosctlError on
+    failure.
+    """
     version = f"{wanted.python[0]}.{wanted.python[1]}"
     command = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile"]
     command += ["--no-deps", "--only-binary=:all:", "--implementation=cp", f"--python-version={version}"]
@@ -202,6 +229,7 @@ def _pip(wanted: Platform, folder: Path, packages: Iterable[str], environment: M
         said = (done.stderr.strip() or "pip failed") if done.returncode else ""
     except (OSError, subprocess.TimeoutExpired) as error:
         said = str(error)
+
     if said and wanted.architecture not in ARCHITECTURES:
         raise MesosctlError(
             f"the runtime supports {' and '.join(ARCHITECTURES)}; not all of its packages are published for "
@@ -220,9 +248,10 @@ def _pip(wanted: Platform, folder: Path, packages: Iterable[str], environment: M
 
 
 def _platforms(wanted: Platform) -> list[str]:
-    """The platform tags of published builds that run with the C library of such a host, the best first."""
+    """Return the manylinux or musllinux tags that suit a platform's C library, the best first."""
     if wanted.libc == "musl":
         return [f"musllinux_1_{minor}_{wanted.architecture}" for minor in (2, 1)]
+
     newest = _version(wanted.libc)
     names = [f"manylinux_2_{minor}" for minor in range(newest[1], 4, -1)]
     names += [name for name, least in reversed(_OLDER_NAMES.items()) if least <= newest]
@@ -230,7 +259,10 @@ def _platforms(wanted: Platform) -> list[str]:
 
 
 def files(distributions: Iterable[metadata.Distribution]) -> Mapping[PurePosixPath, Path]:
-    """Modules and licences of some distributions: path below site-packages, and the file here."""
+    """Return the files of these packages that hosts need, as a map from the path below site-packages to the local file.
+
+    Tests, C sources, bytecode and the records of the local installation are left out. Licences are kept.
+    """
     sources: dict[PurePosixPath, Path] = {}
     for distribution in distributions:
         for file in distribution.files or ():
@@ -240,6 +272,7 @@ def files(distributions: Iterable[metadata.Distribution]) -> Mapping[PurePosixPa
                 continue
             if information and path.name in _OF_THE_INSTALLATION:
                 continue
+
             source = Path(str(distribution.locate_file(file)))
             if source.is_file():
                 sources[path] = source

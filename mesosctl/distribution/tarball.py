@@ -1,7 +1,8 @@
-"""Release tarballs on the control machine, ready to be sent to the hosts.
+"""Downloads and verifies release tarballs on the machine where mesosctl runs, before they are sent to the hosts.
 
-One with an http(s) address is fetched into the cluster's state folder under its checksum. Nothing is used
-whose SHA-256 is not the expected one.
+A tarball is either declared in the inventory, or it is the *pinned* release of ZooKeeper: the version, fixed in
+mesosctl, for servers that do not get ZooKeeper from an OS package. A tarball with an HTTP(S) URL is downloaded into the
+cluster's state folder, and named after its checksum. No tarball is used unless it has the expected SHA-256.
 """
 
 from __future__ import annotations
@@ -29,16 +30,17 @@ from mesosctl.tasks.common.proxy_url import with_login
 from mesosctl.tasks.zookeeper.package import HOME, PINNED_VERSION, archive_file, release
 
 TIMEOUT = 60
-"""Seconds without an answer of the server."""
+"""Seconds to wait for a server that sends nothing."""
 
 
 class DeclaredTarball(NamedTuple):
-    """A tarball of the inventory, and the keys that name it."""
+    """A tarball, together with the inventory keys that messages about it refer to."""
 
     tarball: Tarball
     location: str
+    """The key that says where the tarball is, such as `distribution.tarball`."""
     checksum: str
-    """Empty for the pinned release of ZooKeeper, whose checksum is not in the inventory."""
+    """The key of its SHA-256. Empty for the pinned release of ZooKeeper, whose checksum is not in the inventory."""
 
     @property
     def title(self) -> str:
@@ -46,7 +48,7 @@ class DeclaredTarball(NamedTuple):
 
 
 def declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
-    """The tarballs of the inventory."""
+    """Yield the tarballs that the inventory declares for ZooKeeper, for other components, and for Mesos."""
     roles = {section.model: role for role, section in OWN.items()}
     own = {roles[type(section)]: section for section in cluster.own.values()}
     for name, section in {Role.ZOOKEEPER: cluster.zookeeper, **own}.items():
@@ -54,12 +56,13 @@ def declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
             if isinstance(tarball := getattr(section, key.name), Tarball):
                 path = f"{name}.{key.name}"
                 yield DeclaredTarball(tarball, f"{path}.location", f"{path}.sha256")
+
     if isinstance(cluster.distribution, MesosTarball):
         yield DeclaredTarball(cluster.distribution.file, "distribution.tarball", "distribution.sha256")
 
 
 def pinned(cluster: Cluster, servers: Iterable[Facts]) -> list[DeclaredTarball]:
-    """The pinned release of ZooKeeper, if one of these servers needs it and does not have it yet."""
+    """Return a list with the pinned release of ZooKeeper if one of these servers still needs it, or an empty list."""
     if not cluster.zookeeper.tarball:
         for facts in servers:
             if (tarball := release(cluster, facts)) and (HOME, tarball.sha256) not in facts.releases:
@@ -68,12 +71,12 @@ def pinned(cluster: Cluster, servers: Iterable[Facts]) -> list[DeclaredTarball]:
 
 
 def pinned_for_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> list[DeclaredTarball]:
-    """The same for the hosts of a run."""
+    """Like `list_needed_pinned`, for the cluster's ZooKeeper servers that have an entry in `facts`."""
     return pinned(cluster, (facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts))
 
 
 def ensure_pinned(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
-    """Download and verify the pinned release if the hosts of a run need it. Raises MesosctlError."""
+    """Download and verify the pinned release of ZooKeeper if a host in `facts` needs it. Raises MesosctlError."""
     for pinned in pinned_for_hosts(cluster, facts):
         ensure_one(cluster, pinned)
 
@@ -85,11 +88,15 @@ def ensure(cluster: Cluster) -> None:
 
 
 def ensure_one(cluster: Cluster, wanted: DeclaredTarball) -> Path:
-    """The file of a tarball, downloaded if necessary, and verified. Raises MesosctlError."""
+    """Return the local path of a tarball, after downloading it if necessary and verifying its SHA-256.
+
+    Raises MesosctlError if it cannot be downloaded or read, or has the wrong checksum.
+    """
     tarball = wanted.tarball
     path = archive_file(cluster, tarball)
     if not path.exists() and tarball.is_remote:
         _fetch(cluster, wanted, path)
+
     try:
         with path.open("rb") as file:
             digest = hashlib.file_digest(file, "sha256").hexdigest()
@@ -98,8 +105,10 @@ def ensure_one(cluster: Cluster, wanted: DeclaredTarball) -> Path:
         raise MesosctlError(f"cannot be read: {error.strerror}", where=str(path), fix=fix) from None
     if digest == tarball.sha256:
         return path
+
     if tarball.is_remote:
-        path.unlink()  # or the next run would not download it again
+        # Delete the bad download, or the next run would not download it again.
+        path.unlink()
     if not wanted.checksum:
         raise MesosctlError(
             f"its SHA-256 is {digest}, but that of ZooKeeper {PINNED_VERSION} is {tarball.sha256}",
@@ -114,9 +123,11 @@ def ensure_one(cluster: Cluster, wanted: DeclaredTarball) -> Path:
 
 
 def _fetch(cluster: Cluster, wanted: DeclaredTarball, path: Path) -> None:
+    """Download a tarball to `path`, trying each route in turn. Raises MesosctlError with the reasons if all fail."""
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     address, reasons = wanted.tarball.location, []
     tls = client_tls.create_system_context(cluster.proxy.authorities)
+
     for route, proxies in _routes(cluster, wanted):
         opener = urllib.request.build_opener(
             urllib.request.ProxyHandler(proxies), urllib.request.HTTPSHandler(context=tls)
@@ -128,6 +139,7 @@ def _fetch(cluster: Cluster, wanted: DeclaredTarball, path: Path) -> None:
             reasons.append(f"{error.reason if isinstance(error, urllib.error.URLError) else error}{route}")
         else:
             return
+
     fix = f"download it by hand and set its path in {wanted.location}"
     if not wanted.checksum:
         fix = (
@@ -138,13 +150,15 @@ def _fetch(cluster: Cluster, wanted: DeclaredTarball, path: Path) -> None:
 
 
 def _routes(cluster: Cluster, wanted: DeclaredTarball) -> list[tuple[str, dict[str, str]]]:
-    """The ways to try, each with its words for a message and its proxies by scheme.
+    """Return the routes on which to try a download, in order. Each is a suffix for error messages, and its proxies.
 
-    The control machine may be outside the hosts' network, so the inventory's proxy is never the only way. It comes
-    first for the pinned release, unless this machine has a proxy of its own.
+    One route always uses this machine's own proxy settings, because this machine may be outside the hosts' network. The
+    inventory's proxy is the second route. For the pinned release it is the first, unless this machine has a proxy of
+    its own.
     """
     address, proxy, own = urllib.parse.urlsplit(wanted.tarball.location), cluster.proxy, urllib.request.getproxies()
     proxies = {scheme: with_login(proxy, url) for scheme, url in (("http", proxy.http), ("https", proxy.https)) if url}
+
     routes = [("", own)]
     if address.scheme in proxies and not no_proxy.covers(cluster, address.hostname or ""):
         is_first = not wanted.checksum and address.scheme not in own
