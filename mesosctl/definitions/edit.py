@@ -37,16 +37,16 @@ def changed(app: Json, file: str | None, words: Sequence[str]) -> Json:
     assignment removes has the value None. Raises UsageError if the file does not define exactly this app, or if an
     assignment is invalid.
     """
-    wanted: Json = {}
+    changes: Json = {}
     if file is not None:
         definitions = read(file)
         if len(definitions) != 1 or named(definitions[0], str(app["id"])).kind != "app":
             raise UsageError("does not contain exactly one app", where=file)
-        own = definitions[0].body.get("id")
-        if isinstance(own, str) and "/" + own.strip("/") != app["id"]:
-            raise UsageError(f"defines /{own.strip('/')}, not {app['id']}", where=file)
-        given = definitions[0].body.items()
-        wanted = {name: value for name, value in given if name not in ADDED_FIELDS and value is not None}
+        id_in_file = definitions[0].body.get("id")
+        if isinstance(id_in_file, str) and "/" + id_in_file.strip("/") != app["id"]:
+            raise UsageError(f"defines /{id_in_file.strip('/')}, not {app['id']}", where=file)
+        file_fields = definitions[0].body.items()
+        changes = {name: value for name, value in file_fields if name not in ADDED_FIELDS and value is not None}
 
     for word in words:
         key, value = _key(word) or ("", None)
@@ -56,10 +56,10 @@ def changed(app: Json, file: str | None, words: Sequence[str]) -> Json:
         if path[0] in ADDED_FIELDS:
             raise UsageError(f"{path[0]} cannot be changed")
 
-        if path[0] not in wanted:
-            wanted[path[0]] = copy.deepcopy(app.get(path[0]))
-        _set(wanted, path, _value(path, value), key)
-    return wanted
+        if path[0] not in changes:
+            changes[path[0]] = copy.deepcopy(app.get(path[0]))
+        _set(changes, path, _value(path, value), key)
+    return changes
 
 
 def with_port(app: Json, port: int) -> Json:
@@ -112,25 +112,25 @@ def _set(definition: Json, path: Sequence[str], value: Any, key: str) -> None:
     A removed top-level field is set to None instead, so that the caller sees the removal. `key` is the path as the user
     typed it, for messages.
     """
-    at: Any = definition
-    for place, part in enumerate(path[:-1]):
-        if isinstance(at, list):
-            at = at[_index(at, part, key)]
+    parent: Any = definition
+    for depth, part in enumerate(path[:-1]):
+        if isinstance(parent, list):
+            parent = parent[_index(parent, part, key)]
         else:
-            if at.get(part) is None:
-                at[part] = {}
-            at = at[part]
-        if not isinstance(at, dict | list):
-            raise UsageError(f"{'.'.join(path[: place + 1])} has no fields", fix=f"correct {key}")
+            if parent.get(part) is None:
+                parent[part] = {}
+            parent = parent[part]
+        if not isinstance(parent, dict | list):
+            raise UsageError(f"{'.'.join(path[: depth + 1])} has no fields", fix=f"correct {key}")
 
     last = path[-1]
-    if isinstance(at, list):
-        index = _index(at, last, key)
-        at[index : index + 1] = [] if value is None else [value]
-    elif value is None and at is not definition:
-        at.pop(last, None)
+    if isinstance(parent, list):
+        index = _index(parent, last, key)
+        parent[index : index + 1] = [] if value is None else [value]
+    elif value is None and parent is not definition:
+        parent.pop(last, None)
     else:
-        at[last] = value
+        parent[last] = value
 
 
 def _index(items: list[Any], part: str, key: str) -> int:

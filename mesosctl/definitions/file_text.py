@@ -41,20 +41,20 @@ def content_of(data: bytes, name: str) -> DefinitionText:
     (where, problem), *others = [
         (f"{name}:{place.line}:{place.column}", f"{place.description}; {place.fix}") for place in invisible
     ]
-    further = [f"{place}: {text}" for place, text in others]
-    blame = UsageError("\n".join([problem, *further]), where=where)
+    other_problems = [f"{place}: {text}" for place, text in others]
+    invisible_error = UsageError("\n".join([problem, *other_problems]), where=where)
 
     try:
-        written = documents(text, name)
+        parsed = documents(text, name)
     except UsageError:
         # Parse again without the invisible characters. An error that remains is a real one, and is raised here.
         # Otherwise they were the cause.
         documents(as_it_looks(text), name)
-        raise blame from None
+        raise invisible_error from None
 
-    if _looks_different(written, text, name):
-        raise blame
-    return DefinitionText(written, (f"{where}: {problem}", *further, *repeated_keys(text, name)))
+    if _looks_different(parsed, text, name):
+        raise invisible_error
+    return DefinitionText(parsed, (f"{where}: {problem}", *other_problems, *repeated_keys(text, name)))
 
 
 def _looks_different(written: list[Any], text: str, name: str) -> bool:

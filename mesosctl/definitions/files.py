@@ -143,8 +143,8 @@ def named(definition: Definition, id: str | None) -> Definition:
     `id` is the value of the option --id; if it is None, the definition keeps its own. Raises UsageError if neither
     gives an id. Only a group may have the id `/`.
     """
-    own = id if id is not None else definition.body.get("id")
-    return _with_id(definition, own, fix="add one, or use --id")
+    chosen_id = id if id is not None else definition.body.get("id")
+    return _with_id(definition, chosen_id, fix="add one, or use --id")
 
 
 def with_own_id(definition: Definition) -> Definition:
@@ -153,7 +153,8 @@ def with_own_id(definition: Definition) -> Definition:
 
 
 def _with_id(definition: Definition, id: object, *, fix: str) -> Definition:
-    if not isinstance(id, str) or not (id.strip("/") or (id == ROOT and definition.is_group)):
+    is_root_group = id == ROOT and definition.is_group
+    if not isinstance(id, str) or not (id.strip("/") or is_root_group):
         raise UsageError("the definition has no id", where=definition.source, fix=fix)
     return replace(definition, body={**_writable(definition.body, definition.kind), "id": "/" + id.strip("/")})
 
@@ -163,8 +164,8 @@ def apps_of(group: Json, base: str = "/") -> list[tuple[str, Json]]:
     from mesosctl.shared.marathon_model import absolute  # only groups need it, and it takes a moment to load
 
     base = absolute(str(group.get("id") or ""), base)
-    own = [(absolute(str(app.get("id") or ""), base), app) for app in _objects(group.get("apps"))]
-    return own + [member for below in _objects(group.get("groups")) for member in apps_of(below, base)]
+    direct_apps = [(absolute(str(app.get("id") or ""), base), app) for app in _objects(group.get("apps"))]
+    return direct_apps + [member for subgroup in _objects(group.get("groups")) for member in apps_of(subgroup, base)]
 
 
 def _members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
@@ -177,9 +178,9 @@ def _members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
         return
 
     yield {**{name: value for name, value in body.items() if name not in CONTENTS}, "id": id, "groups": []}
-    for name, inner in CONTENTS.items():
+    for name, member_kind in CONTENTS.items():
         for member in _objects(body.get(name)):
-            yield from _members(member, inner, id)
+            yield from _members(member, member_kind, id)
 
 
 def files_in(sources: Sequence[str]) -> Iterator[str]:
@@ -205,11 +206,13 @@ def _writable(body: Json, kind: Kind) -> Json:
 
     In particular, Marathon would take a `version` as a request to roll back to that version.
     """
-    own = {name: value for name, value in _spec(body).items() if name not in ADDED_FIELDS or name == "id"}
-    for name, inner in CONTENTS.items():
-        if kind == "group" and isinstance(own.get(name), list):
-            own[name] = [_writable(member, inner) if isinstance(member, dict) else member for member in own[name]]
-    return own
+    writable = {name: value for name, value in _spec(body).items() if name not in ADDED_FIELDS or name == "id"}
+    for name, member_kind in CONTENTS.items():
+        if kind == "group" and isinstance(writable.get(name), list):
+            writable[name] = [
+                _writable(member, member_kind) if isinstance(member, dict) else member for member in writable[name]
+            ]
+    return writable
 
 
 def _spec(body: Json) -> Json:

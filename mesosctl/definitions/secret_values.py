@@ -26,16 +26,16 @@ class GivenValue(NamedTuple):
     warnings: tuple[str, ...] = ()
 
 
-def checked_name(given: str) -> str:
+def checked_name(name: str) -> str:
     """Return a secret's name in its normal form. Raises UsageError if the name is invalid.
 
     The error does not repeat the name, because the user might have typed NAME=VALUE.
     """
-    if invisible := next(invisible_characters([given], has_comments=False), None):
+    if invisible := next(invisible_characters([name], has_comments=False), None):
         raise UsageError(f"the name of the secret has {invisible.description}", fix="type the name again")
-    if problem := secret_name_problem(given):
+    if problem := secret_name_problem(name):
         raise UsageError(f"the name of a secret {problem}", fix="the value is read from standard input")
-    return secret_name(given)
+    return secret_name(name)
 
 
 def read_value(source: BinaryIO, *, raw: bool) -> GivenValue:

@@ -91,8 +91,10 @@ def running() -> DevCluster | None:
 
 def refuse_second() -> None:
     """Raise RefusedError if a cluster is already running."""
-    if before := running():
-        raise RefusedError(f"a cluster is already running: {before.urls['marathon']}", fix="stop it: mesosctl dev stop")
+    if cluster := running():
+        raise RefusedError(
+            f"a cluster is already running: {cluster.urls['marathon']}", fix="stop it: mesosctl dev stop"
+        )
 
 
 def start(*, keep: bool) -> DevCluster:
@@ -116,13 +118,13 @@ def start(*, keep: bool) -> DevCluster:
     ports = _ports()
     urls = {program: f"http://localhost:{port}" for program, port in ports.items()}
 
-    made: dict[str, int] = {}
+    processes: dict[str, int] = {}
     try:
         for program, arguments in _arguments(folder, ports, docker_socket).items():
-            made[program] = _spawn(program, arguments, folder)
-        started = {program: _started(process) for program, process in made.items()}
+            processes[program] = _spawn(program, arguments, folder)
+        started = {program: _started(process) for program, process in processes.items()}
         cluster = DevCluster(
-            processes=made,
+            processes=processes,
             started=started,
             urls=urls,
             folder=str(folder),
@@ -133,12 +135,16 @@ def start(*, keep: bool) -> DevCluster:
         write_atomically(_file(), json.dumps(asdict(cluster)), sync=False)
         _wait_until_ready(cluster)
     except BaseException as error:
-        for process in made.values():
+        for process in processes.values():
             _signal(process, signal.SIGTERM)
         # Clean up completely only after Ctrl-C. After an error, the logs stay until the next start.
         if isinstance(error, KeyboardInterrupt):
-            started = {program: _started(process) for program, process in made.items()}
-            stop(DevCluster(processes=made, started=started, urls=urls, folder=str(folder), keep=keep, docker=docker))
+            started = {program: _started(process) for program, process in processes.items()}
+            stop(
+                DevCluster(
+                    processes=processes, started=started, urls=urls, folder=str(folder), keep=keep, docker=docker
+                )
+            )
         raise
     return cluster
 
@@ -171,7 +177,7 @@ def _locked() -> AbstractContextManager[None]:
     return state_folder(ClusterState(_file().parent))
 
 
-def _end(cluster: DevCluster, program: str, number: int) -> bool:
+def _end(cluster: DevCluster, program: str, signal_number: int) -> bool:
     """Send a signal to a program and wait for it to exit, or kill it after `END_SECONDS`.
 
     Return False if the program had already crashed, or had to be killed.
@@ -179,7 +185,7 @@ def _end(cluster: DevCluster, program: str, number: int) -> bool:
     if not cluster.alive(program):
         return False
 
-    _signal(cluster.processes[program], number)
+    _signal(cluster.processes[program], signal_number)
     if wait_until(lambda: not cluster.alive(program), timeout=END_SECONDS, interval=POLL_SECONDS):
         return True
 
@@ -305,25 +311,25 @@ def _get(url: str) -> Mapping[str, object]:
 def _ports() -> dict[str, int]:
     """Return the usual port of each program, or a free one if that is taken."""
     # The sockets stay bound until the end, so that the kernel does not pick the same free port twice.
-    ports, held = {}, []
+    ports, listeners = {}, []
     for program, usual in PORTS.items():
         for port in (usual, 0):
             listener = socket.socket()
             listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            held.append(listener)
+            listeners.append(listener)
             with suppress(OSError):
                 listener.bind((ADDRESS, port))
                 ports[program] = listener.getsockname()[1]
                 break
 
-    for listener in held:
+    for listener in listeners:
         listener.close()
     return ports
 
 
-def _signal(process: int, number: int) -> None:
+def _signal(process: int, signal_number: int) -> None:
     with suppress(ProcessLookupError):
-        os.kill(process, number)
+        os.kill(process, signal_number)
 
 
 def _started(process: int) -> str:

@@ -235,10 +235,10 @@ def _fingerprint(platform: Platform) -> str:
     ]
     parts += _installed_versions(platform)
 
-    own = [*_own_files(), *_tree(importlib.resources.files(__package__).joinpath("prefix"), "")]
-    for path, file in own:
-        about = os.stat(str(file))
-        parts.append(f"{path} {about.st_size} {about.st_mtime_ns}")
+    own_files = [*_own_files(), *_tree(importlib.resources.files(__package__).joinpath("prefix"), "")]
+    for path, file in own_files:
+        status = os.stat(str(file))
+        parts.append(f"{path} {status.st_size} {status.st_mtime_ns}")
 
     return hashlib.sha256("\n".join(parts).encode()).hexdigest()[:32]
 

@@ -64,7 +64,7 @@ class PythonDependencies:
     """The acceptable versions of each package that is not installed, by name."""
 
 
-def needed(wanted: Platform, folders: Sequence[Path] | None = None) -> PythonDependencies:
+def needed(target: Platform, folders: Sequence[Path] | None = None) -> PythonDependencies:
     """Follow the runtime's requirements on a platform, and return which packages are installed and which are missing.
 
     Packages are looked up in `folders`, or in this Python environment if that is None. The requirements of a missing
@@ -72,49 +72,49 @@ def needed(wanted: Platform, folders: Sequence[Path] | None = None) -> PythonDep
     """
     path = sys.path if folders is None else [str(folder) for folder in folders]
     result = PythonDependencies()
-    waiting = [Requirement(name) for name in DIRECT]
+    pending = [Requirement(name) for name in DIRECT]
     seen: set[tuple[str, frozenset[str]]] = set()
 
-    while waiting:
-        requirement = waiting.pop()
+    while pending:
+        requirement = pending.pop()
         name = canonicalize_name(requirement.name)
         if name not in result.found and name not in result.missing:
-            there = next(iter(metadata.distributions(name=name, path=path)), None)
-            if there:
-                result.found[name] = there
+            installed = next(iter(metadata.distributions(name=name, path=path)), None)
+            if installed:
+                result.found[name] = installed
 
         if name not in result.found:
             result.missing[name] = result.missing.get(name, SpecifierSet()) & requirement.specifier
-        elif (mark := (name, frozenset(requirement.extras))) not in seen:
-            seen.add(mark)
-            waiting += _requirements(result.found[name], requirement.extras, wanted)
+        elif (name_and_extras := (name, frozenset(requirement.extras))) not in seen:
+            seen.add(name_and_extras)
+            pending += _requirements(result.found[name], requirement.extras, target)
 
     return PythonDependencies(dict(sorted(result.found.items())), dict(sorted(result.missing.items())))
 
 
 def _requirements(
-    distribution: metadata.Distribution, extras: Iterable[str], wanted: Platform
+    distribution: metadata.Distribution, extras: Iterable[str], target: Platform
 ) -> Iterator[Requirement]:
     """Yield the requirements of a package that apply on a platform, including those of the given extras."""
-    environments = [{**environment, "extra": extra} for environment in _environments(wanted) for extra in ("", *extras)]
+    environments = [{**environment, "extra": extra} for environment in _environments(target) for extra in ("", *extras)]
     for text in distribution.requires or ():
         requirement = Requirement(text)
         if not requirement.marker or any(requirement.marker.evaluate(environment) for environment in environments):
             yield requirement
 
 
-def _environments(wanted: Platform) -> Iterator[dict[str, str]]:
+def _environments(target: Platform) -> Iterator[dict[str, str]]:
     """Yield the values of the environment markers on a platform.
 
     The patch release of the host's Python is unknown, so there is one set for the lowest and one for the highest.
     """
-    version = f"{wanted.python[0]}.{wanted.python[1]}"
+    version = f"{target.python[0]}.{target.python[1]}"
     for patch in ("0", "99"):
         yield {
             "implementation_name": "cpython",
             "implementation_version": f"{version}.{patch}",
             "os_name": "posix",
-            "platform_machine": wanted.architecture,
+            "platform_machine": target.architecture,
             "platform_python_implementation": "CPython",
             "platform_release": "",
             "platform_system": "Linux",
@@ -125,11 +125,11 @@ def _environments(wanted: Platform) -> Iterator[dict[str, str]]:
         }
 
 
-def installed_fits(wanted: Platform) -> bool:
+def installed_fits(target: Platform) -> bool:
     """Return whether all dependencies are installed on this machine, in builds that run on the platform."""
-    there = needed(wanted)
-    tags = _supported(wanted)
-    return not there.missing and all(_fits(distribution, tags) for distribution in there.found.values())
+    installed = needed(target)
+    tags = _supported(target)
+    return not installed.missing and all(_fits(distribution, tags) for distribution in installed.found.values())
 
 
 def _fits(distribution: metadata.Distribution, supported: set[Tag]) -> bool:
@@ -140,21 +140,21 @@ def _fits(distribution: metadata.Distribution, supported: set[Tag]) -> bool:
     return any(not supported.isdisjoint(parse_tag(tag)) for tag in tags)
 
 
-def _supported(wanted: Platform) -> set[Tag]:
+def _supported(target: Platform) -> set[Tag]:
     """Return the wheel tags of all builds that run on a platform."""
-    platforms = _platforms(wanted)
-    here = " ".join(platform.libc_ver())
-    if sys.platform == "linux" and wanted.libc.startswith("glibc ") and _version(here) <= _version(wanted.libc):
+    platforms = _platforms(target)
+    local_libc = " ".join(platform.libc_ver())
+    if sys.platform == "linux" and target.libc.startswith("glibc ") and _version(local_libc) <= _version(target.libc):
         # A package that was compiled on this machine has this tag. It runs with the same or a newer glibc.
-        platforms.append(f"linux_{wanted.architecture}")
+        platforms.append(f"linux_{target.architecture}")
 
-    interpreter = _interpreter(wanted)
-    tags = set(cpython_tags(wanted.python, abis=[interpreter], platforms=platforms))
-    return tags | set(compatible_tags(wanted.python, interpreter, platforms))
+    interpreter = _interpreter(target)
+    tags = set(cpython_tags(target.python, abis=[interpreter], platforms=platforms))
+    return tags | set(compatible_tags(target.python, interpreter, platforms))
 
 
-def _interpreter(wanted: Platform) -> str:
-    return f"cp{wanted.python[0]}{wanted.python[1]}"
+def _interpreter(target: Platform) -> str:
+    return f"cp{target.python[0]}{target.python[1]}"
 
 
 def _version(libc: str) -> tuple[int, int]:
@@ -163,99 +163,101 @@ def _version(libc: str) -> tuple[int, int]:
     return (int(match[1]), int(match[2])) if match else (0, 0)
 
 
-def fetch(wanted: Platform, folder: Path, cluster: Cluster | None = None) -> list[metadata.Distribution]:
+def fetch(target: Platform, folder: Path, cluster: Cluster | None = None) -> list[metadata.Distribution]:
     """Download the dependencies for a platform into a folder with pip, in the versions that are installed here.
 
     This machine may be outside the hosts' network, so the cluster's proxy is tried only after this machine's own
     settings have failed. Return the downloaded packages. Raises MesosctlError if pip fails.
     """
-    own = trust.pip_environment(cluster.proxy.authorities if cluster else (), folder)
+    own_environment = trust.pip_environment(cluster.proxy.authorities if cluster else (), folder)
     if not (cluster and cluster.proxy.configured):
-        return _fetch(wanted, folder, own)
+        return _fetch(target, folder, own_environment)
 
     try:
         # Retry only once. Where a firewall drops packets, pip's five retries would delay the proxy by minutes.
-        return _fetch(wanted, folder / "own", {"PIP_RETRIES": "1", **own})
-    except MesosctlError as first:
-        unproxied = {name: value for name, value in own.items() if not name.lower().endswith("_proxy")}
+        return _fetch(target, folder / "own", {"PIP_RETRIES": "1", **own_environment})
+    except MesosctlError as direct_error:
+        unproxied = {name: value for name, value in own_environment.items() if not name.lower().endswith("_proxy")}
         try:
-            return _fetch(wanted, folder / "proxy", unproxied | dict(proxy_url.variables(cluster)))
-        except MesosctlError as second:
-            said = Mask(cluster)(second.what.partition("\n")[2])
-            raise MesosctlError(f"{first.what}\nthrough the inventory's proxy:\n{said}", fix=first.fix) from None
+            return _fetch(target, folder / "proxy", unproxied | dict(proxy_url.variables(cluster)))
+        except MesosctlError as proxy_error:
+            proxy_output = Mask(cluster)(proxy_error.what.partition("\n")[2])
+            raise MesosctlError(
+                f"{direct_error.what}\nthrough the inventory's proxy:\n{proxy_output}", fix=direct_error.fix
+            ) from None
 
 
-def _fetch(wanted: Platform, folder: Path, environment: Mapping[str, str]) -> list[metadata.Distribution]:
+def _fetch(target: Platform, folder: Path, environment: Mapping[str, str]) -> list[metadata.Distribution]:
     """Download the dependencies in rounds, each into a new subfolder, and return the packages.
 
     Each round downloads what the packages of the earlier rounds require on the host. pip cannot follow the requirements
     itself, because it would evaluate them for the Python that it runs in.
     """
-    here = needed(wanted)
-    missing = {**dict.fromkeys(here.found, SpecifierSet()), **here.missing}
+    installed = needed(target)
+    missing = {**dict.fromkeys(installed.found, SpecifierSet()), **installed.missing}
 
     folders: list[Path] = []
     while missing:
         folders.append(folder / str(len(folders)))
-        _pip(wanted, folders[-1], [_version_of(name, versions) for name, versions in missing.items()], environment)
-        before, missing = missing, needed(wanted, folders).missing
-        if again := before.keys() & missing.keys():
-            raise MesosctlError(f"pip fetched no {', '.join(sorted(again))}", where=str(folders[-1]))
+        _pip(target, folders[-1], [_version_of(name, versions) for name, versions in missing.items()], environment)
+        requested, missing = missing, needed(target, folders).missing
+        if still_missing := requested.keys() & missing.keys():
+            raise MesosctlError(f"pip fetched no {', '.join(sorted(still_missing))}", where=str(folders[-1]))
 
-    return list(needed(wanted, folders).found.values())
+    return list(needed(target, folders).found.values())
 
 
 def _version_of(name: str, versions: SpecifierSet) -> str:
     """Return the requirement for pip: the version that is installed here, or else any of `versions`."""
-    here = next(iter(metadata.distributions(name=name)), None)
-    return f"{name}=={here.version}" if here else f"{name}{versions}"
+    installed = next(iter(metadata.distributions(name=name)), None)
+    return f"{name}=={installed.version}" if installed else f"{name}{versions}"
 
 
-def _pip(wanted: Platform, folder: Path, packages: Iterable[str], environment: Mapping[str, str]) -> None:
+def _pip(target: Platform, folder: Path, packages: Iterable[str], environment: Mapping[str, str]) -> None:
     """Install wheels for another platform into a folder, without their requirements. Raises MesosctlError on
     failure.
     """
-    version = f"{wanted.python[0]}.{wanted.python[1]}"
+    version = f"{target.python[0]}.{target.python[1]}"
     command = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile"]
     command += ["--no-deps", "--only-binary=:all:", "--implementation=cp", f"--python-version={version}"]
-    command += [f"--abi={_interpreter(wanted)}", *(f"--platform={name}" for name in _platforms(wanted))]
+    command += [f"--abi={_interpreter(target)}", *(f"--platform={name}" for name in _platforms(target))]
     command += [*_NEUTRAL_OPTIONS, f"--target={folder}", *packages]
     environment = {**environment, **_NEUTRAL_VARIABLES}
 
     try:
-        done = subprocess.run(
+        result = subprocess.run(
             command, capture_output=True, text=True, timeout=_TIMEOUT, env=environment, stdin=subprocess.DEVNULL
         )
-        said = (done.stderr.strip() or "pip failed") if done.returncode else ""
+        failure = (result.stderr.strip() or "pip failed") if result.returncode else ""
     except (OSError, subprocess.TimeoutExpired) as error:
-        said = str(error)
+        failure = str(error)
 
-    if said and wanted.architecture not in ARCHITECTURES:
+    if failure and target.architecture not in ARCHITECTURES:
         raise MesosctlError(
             f"the runtime supports {' and '.join(ARCHITECTURES)}; not all of its packages are published for "
-            f"{wanted.architecture}:\n{said}",
-            fix=f"run mesosctl on a {wanted.architecture} machine with Python {version}, where pip builds them; or set "
+            f"{target.architecture}:\n{failure}",
+            fix=f"run mesosctl on a {target.architecture} machine with Python {version}, where pip builds them; or set "
             "distribution to a build of Apache Mesos",
         )
-    if said:
+    if failure:
         raise MesosctlError(
-            f"the runtime's packages for Python {version} on {wanted.architecture} ({wanted.libc}) cannot be "
-            f"fetched:\n{said}",
+            f"the runtime's packages for Python {version} on {target.architecture} ({target.libc}) cannot be "
+            f"fetched:\n{failure}",
             fix="give pip access to a package index (PIP_INDEX_URL, https_proxy) and check its other settings "
             f"(pip config list), or run mesosctl on Linux with Python {version}; without internet, use a bundle that "
             "was made by this version of mesosctl",
         )
 
 
-def _platforms(wanted: Platform) -> list[str]:
+def _platforms(target: Platform) -> list[str]:
     """Return the manylinux or musllinux tags that suit a platform's C library, the best first."""
-    if wanted.libc == "musl":
-        return [f"musllinux_1_{minor}_{wanted.architecture}" for minor in (2, 1)]
+    if target.libc == "musl":
+        return [f"musllinux_1_{minor}_{target.architecture}" for minor in (2, 1)]
 
-    newest = _version(wanted.libc)
+    newest = _version(target.libc)
     names = [f"manylinux_2_{minor}" for minor in range(newest[1], 4, -1)]
     names += [name for name, least in reversed(_OLDER_NAMES.items()) if least <= newest]
-    return [f"{name}_{wanted.architecture}" for name in names]
+    return [f"{name}_{target.architecture}" for name in names]
 
 
 def files(distributions: Iterable[metadata.Distribution]) -> Mapping[PurePosixPath, Path]:
@@ -267,10 +269,10 @@ def files(distributions: Iterable[metadata.Distribution]) -> Mapping[PurePosixPa
     for distribution in distributions:
         for file in distribution.files or ():
             path = PurePosixPath(*file.parts)
-            information = path.parts[0].endswith(".dist-info")
+            is_metadata = path.parts[0].endswith(".dist-info")
             if ".." in path.parts or path.suffix in _NOT_NEEDED or "tests" in path.parts:
                 continue
-            if information and path.name in _OF_THE_INSTALLATION:
+            if is_metadata and path.name in _OF_THE_INSTALLATION:
                 continue
 
             source = Path(str(distribution.locate_file(file)))

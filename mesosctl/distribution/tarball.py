@@ -50,8 +50,8 @@ class DeclaredTarball(NamedTuple):
 def declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
     """Yield the tarballs that the inventory declares for ZooKeeper, for other components, and for Mesos."""
     roles = {section.model: role for role, section in OWN.items()}
-    own = {roles[type(section)]: section for section in cluster.own.values()}
-    for name, section in {Role.ZOOKEEPER: cluster.zookeeper, **own}.items():
+    component_sections = {roles[type(section)]: section for section in cluster.own.values()}
+    for name, section in {Role.ZOOKEEPER: cluster.zookeeper, **component_sections}.items():
         for key in fields(section):
             if isinstance(tarball := getattr(section, key.name), Tarball):
                 path = f"{name}.{key.name}"
@@ -77,31 +77,31 @@ def pinned_for_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Decla
 
 def ensure_pinned(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
     """Download and verify the pinned release of ZooKeeper if a host in `facts` needs it. Raises MesosctlError."""
-    for pinned in pinned_for_hosts(cluster, facts):
-        ensure_one(cluster, pinned)
+    for declaration in pinned_for_hosts(cluster, facts):
+        ensure_one(cluster, declaration)
 
 
 def ensure(cluster: Cluster) -> None:
     """Download the inventory's tarballs if necessary, and verify them. Raises MesosctlError."""
-    for wanted in declared(cluster):
-        ensure_one(cluster, wanted)
+    for declaration in declared(cluster):
+        ensure_one(cluster, declaration)
 
 
-def ensure_one(cluster: Cluster, wanted: DeclaredTarball) -> Path:
+def ensure_one(cluster: Cluster, declaration: DeclaredTarball) -> Path:
     """Return the local path of a tarball, after downloading it if necessary and verifying its SHA-256.
 
     Raises MesosctlError if it cannot be downloaded or read, or has the wrong checksum.
     """
-    tarball = wanted.tarball
+    tarball = declaration.tarball
     path = archive_file(cluster, tarball)
     if not path.exists() and tarball.is_remote:
-        _fetch(cluster, wanted, path)
+        _fetch(cluster, declaration, path)
 
     try:
         with path.open("rb") as file:
             digest = hashlib.file_digest(file, "sha256").hexdigest()
     except OSError as error:
-        fix = f"correct {wanted.location}"
+        fix = f"correct {declaration.location}"
         raise MesosctlError(f"cannot be read: {error.strerror}", where=str(path), fix=fix) from None
     if digest == tarball.sha256:
         return path
@@ -109,7 +109,7 @@ def ensure_one(cluster: Cluster, wanted: DeclaredTarball) -> Path:
     if tarball.is_remote:
         # Delete the bad download, or the next run would not download it again.
         path.unlink()
-    if not wanted.checksum:
+    if not declaration.checksum:
         raise MesosctlError(
             f"its SHA-256 is {digest}, but that of ZooKeeper {PINNED_VERSION} is {tarball.sha256}",
             where=tarball.location,
@@ -118,17 +118,17 @@ def ensure_one(cluster: Cluster, wanted: DeclaredTarball) -> Path:
     raise MesosctlError(
         f"its SHA-256 is {digest}, the inventory says {tarball.sha256}",
         where=tarball.location,
-        fix=f"download the right file, or correct {wanted.checksum} after comparing it with the publisher's",
+        fix=f"download the right file, or correct {declaration.checksum} after comparing it with the publisher's",
     )
 
 
-def _fetch(cluster: Cluster, wanted: DeclaredTarball, path: Path) -> None:
+def _fetch(cluster: Cluster, declaration: DeclaredTarball, path: Path) -> None:
     """Download a tarball to `path`, trying each route in turn. Raises MesosctlError with the reasons if all fail."""
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    address, reasons = wanted.tarball.location, []
+    address, reasons = declaration.tarball.location, []
     tls = client_tls.create_system_context(cluster.proxy.authorities)
 
-    for route, proxies in _routes(cluster, wanted):
+    for route, proxies in _routes(cluster, declaration):
         opener = urllib.request.build_opener(
             urllib.request.ProxyHandler(proxies), urllib.request.HTTPSHandler(context=tls)
         )
@@ -140,27 +140,31 @@ def _fetch(cluster: Cluster, wanted: DeclaredTarball, path: Path) -> None:
         else:
             return
 
-    fix = f"download it by hand and set its path in {wanted.location}"
-    if not wanted.checksum:
+    fix = f"download it by hand and set its path in {declaration.location}"
+    if not declaration.checksum:
         fix = (
             "set zookeeper.mirror to a mirror that this machine can reach; or download it by hand, and set "
-            f"zookeeper.tarball to {{location: PATH, sha256: {wanted.tarball.sha256}}}"
+            f"zookeeper.tarball to {{location: PATH, sha256: {declaration.tarball.sha256}}}"
         )
     raise MesosctlError(f"cannot be downloaded: {'; '.join(reasons)}", where=address, fix=fix)
 
 
-def _routes(cluster: Cluster, wanted: DeclaredTarball) -> list[tuple[str, dict[str, str]]]:
+def _routes(cluster: Cluster, declaration: DeclaredTarball) -> list[tuple[str, dict[str, str]]]:
     """Return the routes on which to try a download, in order. Each is a suffix for error messages, and its proxies.
 
     One route always uses this machine's own proxy settings, because this machine may be outside the hosts' network. The
     inventory's proxy is the second route. For the pinned release it is the first, unless this machine has a proxy of
     its own.
     """
-    address, proxy, own = urllib.parse.urlsplit(wanted.tarball.location), cluster.proxy, urllib.request.getproxies()
+    address, proxy, local_proxies = (
+        urllib.parse.urlsplit(declaration.tarball.location),
+        cluster.proxy,
+        urllib.request.getproxies(),
+    )
     proxies = {scheme: with_login(proxy, url) for scheme, url in (("http", proxy.http), ("https", proxy.https)) if url}
 
-    routes = [("", own)]
+    routes = [("", local_proxies)]
     if address.scheme in proxies and not no_proxy.covers(cluster, address.hostname or ""):
-        is_first = not wanted.checksum and address.scheme not in own
+        is_first = not declaration.checksum and address.scheme not in local_proxies
         routes.insert(0 if is_first else 1, (" (through the inventory's proxy)", proxies))
     return routes

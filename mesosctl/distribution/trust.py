@@ -25,12 +25,12 @@ def pip_environment(authorities: Sequence[str], folder: Path) -> dict[str, str]:
     if not authorities:
         return dict(os.environ)
 
-    trusting = client_tls.create_system_context(authorities)
+    context = client_tls.create_system_context(authorities)
     for variable in PIP_VARIABLES:
         if os.path.isfile(path := os.environ.get(variable, "")):
-            trusting.load_verify_locations(cafile=path)
+            context.load_verify_locations(cafile=path)
 
     bundle = folder / "authorities.pem"
     folder.mkdir(parents=True, exist_ok=True)
-    bundle.write_text("".join([*map(ssl.DER_cert_to_PEM_cert, trusting.get_ca_certs(binary_form=True)), *authorities]))
+    bundle.write_text("".join([*map(ssl.DER_cert_to_PEM_cert, context.get_ca_certs(binary_form=True)), *authorities]))
     return {**os.environ, **dict.fromkeys(PIP_VARIABLES, str(bundle))}
