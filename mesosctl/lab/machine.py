@@ -1,4 +1,9 @@
-"""Limits of this machine for lab hosts, and how many of them it can run."""
+"""Reads the facts about this machine that matter for running a lab on it.
+
+A lab is a group of throw-away hosts that run as Docker containers. Before `lifecycle.py` starts them, it needs to know
+which networks are in use, which name servers and Linux capabilities they can have, and how many of them the kernel's
+limits allow.
+"""
 
 from __future__ import annotations
 
@@ -10,16 +15,21 @@ from collections.abc import Sequence
 from pathlib import Path
 
 RESOLV_CONF = (Path("/etc/resolv.conf"), Path("/run/systemd/resolve/resolv.conf"))
-"""The second is where systemd-resolved lists the servers behind its own one on 127.0.0.53."""
+"""The files to look for name servers in. In the second, systemd-resolved lists the servers behind its 127.0.0.53."""
 CAP_SYS_RESOURCE = 24
-"""Bit number in linux/capability.h."""
+"""The capability's bit number in linux/capability.h."""
 MAX_INOTIFY = Path("/proc/sys/fs/inotify/max_user_instances")
 INOTIFY_PER_HOST = 9
-"""A host's systemd, D-Bus, logind and containerd take 8, and a login one or two for a while. All count as root's."""
+"""How many inotify instances a lab host needs. They all count towards the limit of this machine's root.
+
+A host's systemd, D-Bus, logind and containerd take 8, and a login briefly takes one or two more.
+"""
 
 
 def routes() -> list[ipaddress.IPv4Network]:
-    """The networks that this machine has routes to, without the default route (/proc/net/route, proc(5))."""
+    """Return the IPv4 networks that this machine has routes to, except the default route. See /proc/net/route in
+    proc(5).
+    """
     networks = []
     for line in Path("/proc/net/route").read_text().splitlines()[1:]:
         fields = line.split()
@@ -30,9 +40,10 @@ def routes() -> list[ipaddress.IPv4Network]:
 
 
 def resolv_conf(files: Sequence[Path] = RESOLV_CONF) -> str:
-    """This machine's name servers, for the hosts: Docker's own one would know the hosts' names, unlike most real ones.
+    """Return this machine's resolv.conf for use on lab hosts, or "" if they could not reach its name servers.
 
-    "" if this machine's server cannot be reached by the hosts; they use Docker's then.
+    Docker's own name server resolves the names of the lab's hosts, which most real name servers would not. The hosts
+    therefore use it only if this function returns "".
     """
     for file in files:
         text = file.read_text() if file.exists() else ""
@@ -43,12 +54,12 @@ def resolv_conf(files: Sequence[Path] = RESOLV_CONF) -> str:
 
 
 def has_capability(number: int) -> bool:
-    """Whether this machine's processes can have a capability. Containers cannot get any other."""
+    """Return whether a capability is in this process's bounding set. A container cannot get one that is not."""
     status = Path("/proc/self/status").read_text()
     bounding = re.search(r"^CapBnd:\s*([0-9a-f]+)$", status, re.MULTILINE)
     return bounding is not None and bool(int(bounding[1], 16) >> number & 1)
 
 
 def host_limit(file: Path = MAX_INOTIFY) -> int:
-    """The number of hosts that can run before systemd fails in them with "Too many open files" (inotify(7))."""
+    """Return how many lab hosts can run before their systemd fails with "Too many open files". See inotify(7)."""
     return int(file.read_text()) // INOTIFY_PER_HOST

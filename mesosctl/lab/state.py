@@ -1,6 +1,7 @@
-"""The files of labs: the key, the hosts' keys and the inventory of each, in a folder that only root can read.
+"""The files and locks of labs, which are groups of throw-away hosts that run as containers on this machine.
 
-The list of a lab's hosts is not stored here: the Docker engine knows it from labels, also after a crash.
+Each lab has a folder that only root can read, with its SSH key, its hosts' public keys and its inventory. The list of
+its hosts is not stored here. The Docker engine knows it from the containers' labels, even after a crash.
 """
 
 from __future__ import annotations
@@ -16,21 +17,21 @@ from mesosctl.model.private_files import write_private
 from mesosctl.model.state import state_home
 
 MACHINE_STATE = Path("/var/lib/mesosctl-lab")
-"""State shared by all labs: locks, image builds, our own Docker engine."""
+"""The folder for what all labs share: locks, image builds, and the data of mesosctl's private Docker engine."""
 
 Progress = Callable[[str], None]
-"""Called with a few words about the next step, by one thread at a time."""
+"""A callback that gets a few words about the next step. Only one thread calls it at a time."""
 
 
 @dataclass(frozen=True, slots=True)
 class LabState:
-    """The files of one lab; not all of them need to exist."""
+    """The paths of one lab's files. Some of the files may not exist."""
 
     directory: Path
 
     @property
     def key(self) -> Path:
-        """Private key, accepted by every host for root, ops and opw."""
+        """The private SSH key that every host of the lab accepts for the users root, `ops` and `opw`."""
         return self.directory / "key"
 
     @property
@@ -43,15 +44,15 @@ class LabState:
 
     @property
     def cuts(self) -> Path:
-        """The cuts between hosts, as JSON."""
+        """The JSON file that lists which hosts are cut off from each other by a simulated network partition."""
         return self.directory / "cuts.json"
 
     def write(self, path: Path, content: str) -> None:
-        """Write one of the files above, with mode 0600, whole or not at all."""
+        """Write one of the lab's files atomically, with mode 0600."""
         write_private(path, content)
 
     def public_key(self) -> str:
-        """The public half of the lab's key, which is made now if there is none."""
+        """Return the lab's public SSH key, and generate the key pair first if there is none."""
         from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
         from cryptography.hazmat.primitives.serialization import (
             Encoding,
@@ -73,13 +74,13 @@ class LabState:
 
 
 def lab_state(name: str) -> LabState:
-    """The state of the lab of that name, next to the clusters' state."""
+    """Return the files of the lab with this name. They are kept next to the state of the clusters."""
     return LabState(state_home() / "labs" / name)
 
 
 @contextmanager
 def locked(name: str, waiting: Callable[[], None]) -> Iterator[None]:
-    """Hold a lock of this machine. Calls `waiting` if another process has it."""
+    """Hold the machine-wide lock `name`. If another process has it, call `on_wait` and then block until it is free."""
     MACHINE_STATE.mkdir(parents=True, exist_ok=True)
     with (MACHINE_STATE / f"{name}.lock").open("w") as lock:
         try:

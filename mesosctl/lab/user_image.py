@@ -1,7 +1,8 @@
-"""Makes the image of lab hosts from any image that has apt or dnf: `lab up --from IMAGE`.
+"""Builds the image for lab hosts from any Docker image that has apt or dnf, for `mesosctl lab up --from IMAGE`.
 
-It gets what a minimal server of its system has, from its own repositories, and nothing that `bootstrap` installs:
-finding and installing those packages is what such a lab is meant to try.
+A lab is a group of throw-away hosts that run as containers on this machine. The user's image gets the packages of a
+minimal server, from its own repositories. It gets nothing that `mesosctl bootstrap` installs, because the purpose of
+such a lab is to test whether bootstrap can find and install those packages.
 """
 
 from __future__ import annotations
@@ -29,12 +30,12 @@ REPOSITORY = "mesosctl-lab-from"
 REFERENCE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/@-]*")
 PULL_TIMEOUT = 1800.0
 PROXY_VARIABLES = ("http_proxy", "https_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
-"""Docker hands these to a build without keeping them in the image."""
+"""The proxy variables that Docker passes to a build without storing them in the image."""
 
 
 @dataclass(frozen=True, slots=True)
 class UserImage:
-    """The name of an image, as Docker takes it. Raises UsageError for anything else."""
+    """The name of a Docker image that the user has chosen. Raises UsageError if the name is not valid."""
 
     name: str
 
@@ -47,10 +48,11 @@ class UserImage:
 
 
 def ensure_host_image(docker: DockerEngine, image: UserImage, progress: Progress) -> str:
-    """The name of the hosts' image, built first if it is missing, or if the user's image or the recipe has changed.
+    """Return the name of the host image that is based on the user's `image`, and build it first if necessary.
 
-    The caller holds the lock `labs`. Raises UsageError for an image that is unknown or will not do, BuildError and
-    DockerError.
+    It is rebuilt when the user's image or our Dockerfile and its files have changed. The caller must hold the lock
+    `labs`. Raises UsageError if the user's image is unknown or unsuitable, and BuildError or DockerError if the build
+    fails.
     """
     image_id = _local_id(docker, image) or _pull(docker, image, progress)
     recipe = archive(_recipe(image_id))
@@ -69,7 +71,7 @@ def ensure_host_image(docker: DockerEngine, image: UserImage, progress: Progress
 
 
 def _local_id(docker: DockerEngine, image: UserImage) -> str:
-    """Empty if the engine does not have the image."""
+    """Return the id of the image, or "" if the Docker engine does not have it."""
     try:
         return docker.run("image", "inspect", "--format", "{{.Id}}", image.name)
     except DockerError:
@@ -77,11 +79,12 @@ def _local_id(docker: DockerEngine, image: UserImage) -> str:
 
 
 def _pull(docker: DockerEngine, image: UserImage, progress: Progress) -> str:
+    """Pull the image and return its id. Raises UsageError if it cannot be pulled."""
     progress(f"pulling {image}")
     try:
         docker.run("pull", "--quiet", image.name, timeout=PULL_TIMEOUT)
     except DockerError as error:
-        # The lab's own engine only runs while there is a lab.
+        # mesosctl's private Docker engine runs only while there is a lab, so the advice says when it can be used.
         where = f" with DOCKER_HOST={docker.socket}, while another lab is up" if docker.socket else ""
         raise UsageError(
             f"the Docker engine has no image {image}, and cannot pull it: {error.what}",
@@ -91,6 +94,7 @@ def _pull(docker: DockerEngine, image: UserImage, progress: Progress) -> str:
 
 
 def _require_package_manager(docker: DockerEngine, image: UserImage, image_id: str) -> None:
+    """Raise UsageError unless the image has a shell and either apt-get or dnf."""
     probe = "command -v apt-get || command -v dnf || true"
     fix = "use a full image of Debian, Ubuntu or the RHEL family, such as ubuntu:24.04 or rockylinux/rockylinux:9"
     try:
@@ -102,7 +106,7 @@ def _require_package_manager(docker: DockerEngine, image: UserImage, image_id: s
 
 
 def _recipe(image_id: str) -> dict[str, bytes]:
-    """The Dockerfile, and the files that it copies."""
+    """Return the Dockerfile and the files that it copies, by their paths in the build context."""
     files = {
         "Dockerfile": lab_file("user_image.dockerfile").replace(b"IMAGE_ID", image_id.encode()),
         "init.sh": lab_file("init.sh"),

@@ -1,4 +1,9 @@
-"""The cluster's certificate authority, the certificates of its hosts, and the keystores of Marathon."""
+"""Creates and checks the X.509 certificates of a cluster with `secure: true`.
+
+It makes the cluster's certificate authority (CA), the hosts' certificates, and Marathon's PKCS #12 keystores. An
+`Identity` is a certificate with its private key, both as PEM. A `Certified` adds the names and the expiry time of a
+host's certificate. This module stores nothing; `vault.py` does.
+"""
 
 from __future__ import annotations
 
@@ -16,17 +21,19 @@ if TYPE_CHECKING:
 
 AUTHORITY_VALID = timedelta(days=20 * 365)
 VALID = timedelta(days=800)
-"""Browsers refuse certificates that are valid for more than 825 days."""
+"""How long a host's certificate is valid. Browsers refuse certificates that are valid for more than 825 days."""
 CLOCKS_DIFFER = timedelta(days=1)
+"""How far a certificate is backdated, so that a host whose clock is behind accepts it."""
 
 
 def authority(cluster: str, now: datetime) -> Identity:
-    """Create a certificate authority."""
+    """Create a self-signed CA for the cluster with this name."""
     from cryptography import x509
 
     key = _new_key()
-    # Of two authorities with the same name, ZooKeeper would trust only one.
+    # The name must be unique, because ZooKeeper trusts only one of two CAs that have the same name.
     name = _name(f"mesosctl {cluster} {now:%Y-%m-%d %H:%M} {secrets.token_hex(4)}")
+
     usage = x509.KeyUsage(
         digital_signature=False,
         content_commitment=False,
@@ -38,6 +45,7 @@ def authority(cluster: str, now: datetime) -> Identity:
         encipher_only=False,
         decipher_only=False,
     )
+
     builder = (
         _builder(name, name, key, now, AUTHORITY_VALID)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
@@ -48,9 +56,10 @@ def authority(cluster: str, now: datetime) -> Identity:
 
 
 def certified(by: Identity, names: tuple[str, ...], now: datetime, *, as_client: bool = True) -> Certified:
-    """Create a certificate for a host with these names and addresses. The first one is its subject.
+    """Create a key and a certificate for a host with these names and addresses, signed by `ca`.
 
-    `as_client`: it also identifies the host as a client, which is what ZooKeeper's servers require of their peers.
+    The first name becomes the subject. With `as_client`, the certificate also identifies the host as a TLS client,
+    which ZooKeeper's servers require of their peers.
     """
     from cryptography import x509
     from cryptography.x509.oid import ExtendedKeyUsageOID
@@ -59,6 +68,7 @@ def certified(by: Identity, names: tuple[str, ...], now: datetime, *, as_client:
     key = _new_key()
     usage = [ExtendedKeyUsageOID.SERVER_AUTH, *([ExtendedKeyUsageOID.CLIENT_AUTH] if as_client else [])]
     identifier = signer.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
+
     builder = (
         _builder(_name(names[0]), signer.subject, key, now, VALID)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
@@ -70,7 +80,10 @@ def certified(by: Identity, names: tuple[str, ...], now: datetime, *, as_client:
 
 
 def adopted(identity: Identity, authorities: str) -> Certified | None:
-    """A certificate that a host already has; None unless it fits its key and one of these authorities issued it."""
+    """Verify a certificate and key that were found on a host, and return them with their names and expiry time.
+
+    Returns None unless the certificate matches the key and was issued by one of the CAs in the PEM text `authorities`.
+    """
     from cryptography import x509
     from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 
@@ -89,12 +102,12 @@ def adopted(identity: Identity, authorities: str) -> Certified | None:
 
 
 def same_names(one: tuple[str, ...], other: tuple[str, ...]) -> bool:
-    """Whether certificates for these names are alike. An IPv6 address has several spellings."""
+    """Return whether two lists have the same names in the same order. All spellings of an IPv6 address are equal."""
     return one == other or list(map(_general, one)) == list(map(_general, other))
 
 
 def identifies_clients(certificate: str) -> bool:
-    """Whether one of mesosctl's certificates was made with `as_client`."""
+    """Return whether a certificate that mesosctl has issued is also valid for TLS clients (`as_client`)."""
     from cryptography import x509
     from cryptography.x509.oid import ExtendedKeyUsageOID
 
@@ -103,7 +116,7 @@ def identifies_clients(certificate: str) -> bool:
 
 
 def keystore(identity: Identity, authorities: str, password: str) -> str:
-    """Return a host's certificate and key, with the authorities that it trusts, as PKCS #12 in base64."""
+    """Return a PKCS #12 keystore, in base64, with a host's certificate and key and the CAs that it trusts."""
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
     from cryptography.hazmat.primitives.serialization import pkcs12
@@ -119,7 +132,7 @@ def keystore(identity: Identity, authorities: str, password: str) -> str:
 
 
 def is_keystore_of(present: str, identity: Identity, authorities: str, password: str) -> bool:
-    """Whether a keystore has the content that `keystore` would give it."""
+    """Return whether the base64 `stored_keystore` has the content that `create_keystore` would put into it."""
     from cryptography import x509
     from cryptography.hazmat.primitives.serialization import pkcs12
 
@@ -148,7 +161,7 @@ def _key(identity: Identity) -> EllipticCurvePrivateKey:
 
 
 def _name(text: str) -> x509.Name:
-    """A common name has 64 characters at most."""
+    """Return an X.509 name whose common name is `text`. Only the last 64 characters are used, which is the limit."""
     from cryptography import x509
     from cryptography.x509.oid import NameOID
 
@@ -156,6 +169,7 @@ def _name(text: str) -> x509.Name:
 
 
 def _general(name: str) -> x509.GeneralName:
+    """Return the subjectAltName entry for an IP address or a DNS name."""
     from cryptography import x509
 
     try:
@@ -167,6 +181,7 @@ def _general(name: str) -> x509.GeneralName:
 def _builder(
     subject: x509.Name, issuer: x509.Name, key: EllipticCurvePrivateKey, now: datetime, valid: timedelta
 ) -> x509.CertificateBuilder:
+    """Return a builder with the fields that all our certificates have. The caller adds the extensions."""
     from cryptography import x509
 
     return (
@@ -181,6 +196,7 @@ def _builder(
 
 
 def _signed(builder: x509.CertificateBuilder, key: EllipticCurvePrivateKey, by: EllipticCurvePrivateKey) -> Identity:
+    """Sign the certificate with `signing_key`, and return it together with its own private `key`, as PEM."""
     from cryptography.hazmat.primitives import hashes, serialization
 
     text = key.private_bytes(

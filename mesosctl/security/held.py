@@ -1,4 +1,10 @@
-"""Takes over the certificates that hosts already have, whichever control machine has issued them."""
+"""Adopts the certificates that are already installed on a secured cluster's hosts.
+
+The "vault" is this control machine's copy of the cluster's certificates and passwords. Another operator's machine may
+have issued or renewed a host's certificate, so the files that a host holds (`Held`) are verified and then take
+precedence over the vault. In `Vault.hosts`, each certificate is stored under a "holder": the host's name for a server,
+`agent@HOST` for a host that is only an agent, and `ingress@HOST` for a host's ingress.
+"""
 
 from __future__ import annotations
 
@@ -11,11 +17,15 @@ from mesosctl.security import certificates
 
 
 def with_held(vault: Vault, held: Mapping[str, Held]) -> Vault:
-    """The vault with each host's valid certificates in place of those that this machine has for it."""
+    """Return the vault with the valid certificates that the hosts hold in place of those that it had for them.
+
+    `held` maps each host's name to its files. Revoked certificates are dropped, wherever they come from.
+    """
     revoked = {entry for gone in vault.revoked for entry in gone.certificates}
     hosts = {name: own for name, own in vault.hosts.items() if fingerprint(own.identity.certificate) not in revoked}
+
     for host, files in held.items():
-        # An interrupted renewal leaves a host with two certificates. The later one comes last, and stays.
+        # An interrupted renewal leaves a host with two certificates. Sorting lets the one that expires later win.
         for holder, certified in sorted(_valid(vault, host, files), key=lambda item: item[1].until):
             if fingerprint(certified.identity.certificate) not in revoked:
                 hosts[holder] = _with_keystore(vault, certified, files.keystore)
@@ -23,22 +33,29 @@ def with_held(vault: Vault, held: Mapping[str, Held]) -> Vault:
 
 
 def identity_in(pem: str) -> Identity:
-    """The first certificate and the first key in a text; "" for what is missing."""
+    """Return the first certificate and the first private key in a PEM text. A missing one is ""."""
     certificate, key = (next(iter(blocks(pem, kind)), "") for kind in ("CERTIFICATE", "PRIVATE KEY"))
     return Identity(certificate, key)
 
 
 def blocks(pem: str, kind: str) -> list[str]:
+    """Return all PEM blocks of one kind, such as `CERTIFICATE`, including their BEGIN and END lines."""
     return re.findall(rf"-----BEGIN {kind}-----\n[^-]*-----END {kind}-----\n", pem)
 
 
 def _valid(vault: Vault, host: str, files: Held) -> Iterator[tuple[str, Certified]]:
-    """A host's certificates, each with its key in `Vault.hosts`."""
+    """Yield the holder and the certificate for each valid certificate among a host's files.
+
+    The host's own certificate is accepted if the vault has it already, or if it passes `_verify_certificate`. One that
+    is also valid for TLS clients is a server's, and any other is an agent's. The ingress's certificate is yielded only
+    if it is new to the vault.
+    """
     for identity in dict.fromkeys(map(identity_in, files.own)):
         if known := [name for name in (host, agent_principal(host)) if _has(vault, name, identity)]:
             yield known[0], vault.hosts[known[0]]
         elif certified := _verified(vault, host, identity):
             yield (host if certificates.identifies_clients(identity.certificate) else agent_principal(host)), certified
+
     identity, holder = identity_in(files.ingress), ingress_principal(host)
     if files.ingress and not _has(vault, holder, identity) and (certified := _verified(vault, host, identity)):
         yield holder, certified
@@ -49,16 +66,24 @@ def _has(vault: Vault, holder: str, identity: Identity) -> bool:
 
 
 def _verified(vault: Vault, host: str, identity: Identity) -> Certified | None:
-    """A rotation replaces the certificates of the previous authority. Without the key to do so, they have to stay."""
+    """Return the certificate if one of the cluster's current CAs has issued it for this host, and otherwise None.
+
+    During a CA rotation, certificates from the previous CA are rejected so that they get replaced. If this machine
+    lacks the key of the CA in use, it cannot replace them, and so it accepts every CA that the cluster trusts.
+    """
     in_use = vault.generations[0].authority
     issuers = in_use.certificate + vault.newest.authority.certificate if in_use.key else vault.trusted
     certified = certificates.adopted(identity, issuers)
-    # A copy of a machine has the certificate of the original.
+
+    # A cloned machine has the certificate of the original, so check the name too.
     return certified if certified and certificates.same_names(certified.names[:1], (host,)) else None
 
 
 def _with_keystore(vault: Vault, certified: Certified, keystore: str) -> Certified:
-    """Two keystores with the same content differ in their salt, and a new one would restart Marathon."""
+    """Return the certificate with the Marathon keystore that is on the host, if that keystore has the right content.
+
+    A newly generated keystore would differ in its salt, and installing it would restart Marathon needlessly.
+    """
     if keystore in ("", certified.keystore):
         return certified
     fits = certificates.is_keystore_of(keystore, certified.identity, vault.trusted, vault.keystore)

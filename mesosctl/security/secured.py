@@ -1,7 +1,8 @@
-"""Implements `secure: true`: turns on authentication, TLS and ZooKeeper's login, with the cluster's own secrets.
+"""Implements `secure: true` by turning on authentication, TLS and ZooKeeper's credentials in a cluster's settings.
 
-Settings of the inventory take precedence: further credentials and access control lists, another login for ZooKeeper,
-and flags.
+The passwords and certificates come from the "vault", the secrets that mesosctl has generated for the cluster. What the
+inventory sets explicitly takes precedence: additional credentials and access control lists, other credentials for
+ZooKeeper, and flags.
 """
 
 from __future__ import annotations
@@ -18,9 +19,14 @@ MESOS_ROLES = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 
 
 def secured(cluster: AnyCluster, vault: Vault) -> AnyCluster:
-    """The cluster with everything that its secrets turn on. They replace any that it had before."""
+    """Return the cluster with the TLS and authentication settings that follow from the vault's secrets.
+
+    Secrets from a vault that was applied earlier are replaced. Marathon's settings stay as they are while a running
+    open cluster is being secured (`cluster.moving`).
+    """
     source = f"file:{ClusterState(cluster.state_dir).secrets}"
     cluster = _as_declared(cluster, source)
+
     own = {name: Secret(source, vault.passwords[name]) for name in (OPERATOR, AGENT, MARATHON)}
     given = cluster.mesos.authentication or Authentication(credentials=MappingProxyType({}), operators="all")
     granted = replace(
@@ -29,17 +35,21 @@ def secured(cluster: AnyCluster, vault: Vault) -> AnyCluster:
         agents=given.agents or AGENT,
         marathon=given.marathon or MARATHON,
     )
+
+    # During a rotation, ZooKeeper has a password for each generation of secrets. The first one is in use.
     passwords = dict.fromkeys(generation.zookeeper for generation in vault.generations)
     login, *others = (Credentials(ZOOKEEPER_USER, Secret(source, password)) for password in passwords)
     zookeeper = cluster.zookeeper
     if not zookeeper.credentials:
         zookeeper = replace(zookeeper, credentials=login, other_logins=tuple(others))
+
     hosts = tuple(
         replace(host, certificate=certified.identity.certificate, key=Secret(source, certified.identity.key))
         if host.roles & MESOS_ROLES and (certified := vault.certified(host.name))
         else host
         for host in cluster.hosts
     )
+
     return replace(
         cluster,
         vault=vault,
@@ -51,15 +61,22 @@ def secured(cluster: AnyCluster, vault: Vault) -> AnyCluster:
 
 
 def _as_declared(cluster: AnyCluster, source: str) -> AnyCluster:
-    """The cluster without the passwords of its vault, which would otherwise count as settings of the inventory."""
+    """Return the cluster without the credentials, certificates and flags that `apply_vault` has added before.
+
+    They would otherwise be taken for settings of the inventory, which take precedence. A secret from the vault is
+    recognised by `source`, its reference to the vault's file.
+    """
     granted, zookeeper = cluster.mesos.authentication, cluster.zookeeper
     if not (cluster.vault and granted):
         return cluster
+
     credentials = {name: secret for name, secret in granted.credentials.items() if secret.reference != source}
     if zookeeper.credentials and zookeeper.credentials.password.reference == source:
         zookeeper = replace(zookeeper, credentials=None, other_logins=())
+
     generated = {} if cluster.moving else _marathon_flags(cluster.marathon, cluster.vault)
     flags = {name: value for name, value in cluster.marathon.flags.items() if generated.get(name) != value}
+
     return replace(
         cluster,
         hosts=tuple(replace(host, certificate="", key=None) for host in cluster.hosts),
@@ -70,11 +87,12 @@ def _as_declared(cluster: AnyCluster, source: str) -> AnyCluster:
 
 
 def _marathon(marathon: MarathonSettings, vault: Vault) -> MarathonSettings:
+    """Return Marathon's settings with the flags for HTTPS and authentication. Flags of the inventory override them."""
     return replace(marathon, flags=MappingProxyType({**_marathon_flags(marathon, vault), **marathon.flags}))
 
 
 def _marathon_flags(marathon: MarathonSettings, vault: Vault) -> dict[str, str]:
-    """HTTPS replaces HTTP on the same port."""
+    """Return the flags that make Marathon require a password, and serve HTTPS instead of HTTP on the same port."""
     return {
         "http_credentials": f"{OPERATOR}:{vault.passwords[OPERATOR]}",
         "disable_http": "",

@@ -1,4 +1,8 @@
-"""The control machine's copy of a cluster's users."""
+"""Reads and writes the file in which the control machine keeps a copy of a secured cluster's users.
+
+The file is in the cluster's state directory, on the machine where mesosctl runs. The masters have a copy too.
+`model/users.py` defines the format.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +14,7 @@ from mesosctl.model.users import Users, format_users, merge_users, parse_users
 
 
 def read(state: ClusterState) -> Users:
-    """Raises MesosctlError."""
+    """Return the stored users, or none if there is no file. Raises MesosctlError if it is unreadable or damaged."""
     try:
         return parse_users(state.users.read_bytes())
     except FileNotFoundError:
@@ -22,7 +26,7 @@ def read(state: ClusterState) -> Users:
 
 
 def keep(cluster: DeclaredCluster) -> None:
-    """Store the cluster's users. Raises MesosctlError."""
+    """Merge the cluster's users into the stored ones, and write the file. Raises MesosctlError."""
     state = ClusterState(cluster.state_dir)
     if cluster.users and read(state) != cluster.users:
         with state_folder(state):

@@ -1,7 +1,13 @@
-"""The file in which the control machine keeps the certificates and passwords of a secured cluster.
+"""Stores, completes and rotates the "vault": the certificates and passwords of a cluster with `secure: true`.
 
-A rotation adds a generation, puts it first, and removes the old one, with a bootstrap after each step: at no time two
-programs do not understand each other.
+The vault is a JSON file on the control machine, where mesosctl runs. `model/vault.py` defines its classes.
+
+A "generation" is a certificate authority (CA) with a set of passwords. The first generation is in use, and all are
+accepted. A rotation has three steps: it adds a new generation, moves it to the front, and removes the old one. The
+hosts are updated after each step, so that any two programs can authenticate each other at all times.
+
+A "holder" is the key of a certificate in `Vault.hosts`: the host's name for a server, `agent@HOST` for a host that is
+only an agent, and `ingress@HOST` for a host's ingress.
 """
 
 from __future__ import annotations
@@ -41,13 +47,13 @@ from mesosctl.security import certificates, vault_merge
 PRINCIPALS = (OPERATOR, AGENT, MARATHON)
 PASSWORD_BYTES = 24
 RENEWED = timedelta(days=400)
-"""A certificate is replaced as soon as it is valid for less than this."""
+"""A certificate is renewed as soon as its remaining lifetime is shorter than this."""
 SERVERS = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.AGENT, Role.MARATHON})
-"""Roles whose programs have certificates."""
+"""The roles whose programs need a certificate. The agent is one of them."""
 
 
 def read(state: ClusterState) -> Vault | None:
-    """The stored secrets; None if there are none. Raises MesosctlError."""
+    """Return the stored vault, or None if there is none. Raises MesosctlError if it is unreadable or damaged."""
     try:
         return parse(state.secrets.read_bytes())
     except FileNotFoundError:
@@ -63,7 +69,7 @@ def read(state: ClusterState) -> Vault | None:
 
 
 def parse(content: bytes) -> Vault:
-    """The secrets in the content of their file. Raises ValueError if it is damaged."""
+    """Return the vault that the content of a vault file describes. Raises ValueError if it is damaged."""
     try:
         document = json.loads(content)
         vault = Vault(
@@ -72,7 +78,8 @@ def parse(content: bytes) -> Vault:
                     stored["made"],
                     Identity(*stored["authority"]),
                     stored["passwords"],
-                    stored.get("zookeeper") or document["zookeeper"],  # once all generations had the same
+                    # Older files have one ZooKeeper password for all generations.
+                    stored.get("zookeeper") or document["zookeeper"],
                 )
                 for stored in document["generations"]
             ),
@@ -86,13 +93,14 @@ def parse(content: bytes) -> Vault:
         is_whole = len(vault.authorities) == len(vault.generations) and {*PRINCIPALS} <= {*vault.passwords}
     except (TypeError, LookupError, AttributeError) as error:
         raise ValueError(error) from None
+
     if not is_whole:
         raise ValueError("an authority or a password is missing")
     return vault
 
 
 def revocations(stored: Iterable[Any]) -> tuple[Revocation, ...]:
-    """`Vault.revoked` from its JSON. Raises ValueError and TypeError."""
+    """Convert the JSON form of `Vault.revoked`. Raises ValueError or TypeError if it is damaged."""
     return tuple(Revocation(host, tuple(fingerprints), exposed) for host, fingerprints, exposed in stored)
 
 
@@ -101,7 +109,10 @@ def _certified(stored: Mapping[str, Any]) -> Certified:
 
 
 def for_masters(vault: Vault) -> str:
-    """The passwords without any private key, as a line that `parse` reads."""
+    """Return the copy of the vault that the masters keep, as one line of JSON that `parse` can read.
+
+    It has the passwords and the CAs' certificates, but no private keys and nothing about individual hosts.
+    """
     generations = tuple(
         replace(own, authority=Identity(own.authority.certificate, ""), passwords={**own.passwords, SEED: own.seed})
         for own in vault.generations
@@ -114,7 +125,7 @@ class Needed(NamedTuple):
 
     host: Host
     holder: str
-    """Its key in `Vault.hosts`."""
+    """The certificate's key in `Vault.hosts`."""
     names: tuple[str, ...]
 
     @property
@@ -123,57 +134,65 @@ class Needed(NamedTuple):
 
     @property
     def is_installed(self) -> bool:
-        """False for the ingress of a host whose system cannot run one."""
+        """Whether the certificate goes onto the host. It does not if it is for an ingress that the host cannot run."""
         return self.holder != ingress_principal(self.host.name) or self.host.has(Role.INGRESS)
 
     def is_met_by(self, certified: Certified | None, until: datetime) -> bool:
+        """Return whether a certificate exists, has the needed names, and is still valid at the time `until`."""
         return bool(
             certified and certificates.same_names(certified.names, self.names) and certified.until >= until.timestamp()
         )
 
 
 def needed(cluster: DeclaredCluster, domains: tuple[str, ...]) -> Iterator[Needed]:
-    """The certificates of all hosts. `domains` are those of the ingress."""
+    """Yield the certificates that the cluster's hosts need. `domains` are the domain names that the ingress serves."""
     pages = [urlsplit(f"//{name}").hostname or name for name in cluster.browser_hosts]
 
     def for_names(host: Host, holder: str, *more: str) -> Needed:
         return Needed(host, holder, tuple(dict.fromkeys((*host.names_in_cluster, *more))))
 
     for host in cluster.hosts:
-        if _is_agent_only(cluster, host):  # it gets no name that a server has
+        # An agent's certificate must not have any name that a server's certificate has.
+        if _is_agent_only(cluster, host):
             yield for_names(host, agent_principal(host.name))
         elif host.roles & SERVERS:
             yield for_names(host, host.name, "localhost", "127.0.0.1", *pages)
+
     for host in cluster.hosts:
         if Role.INGRESS in host.roles | host.left_out:
             yield for_names(host, ingress_principal(host.name), *domains)
 
 
 def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: tuple[str, ...] = ()) -> Vault:
-    """Return the vault with a certificate for each host that has none, or one that no longer fits or expires soon.
+    """Return the vault with a new certificate for each host whose own is missing, has wrong names or expires soon.
 
-    Without a `vault`, a CA and passwords are generated first. Certificates are issued only if this machine has the CA's
-    key. Those of hosts that have left are revoked. `domains` are those of the ingress.
+    If `vault` is None, a CA and passwords are generated first. Certificates are issued only if this machine has the
+    CA's key. The certificates of hosts that have left the cluster are revoked. `domains` are the domain names that the
+    ingress serves.
     """
     now = datetime.now(UTC)
     vault = vault or Vault((generation(cluster.name, now),), {}, password())
+
     needs = {need.holder: need for need in needed(cluster, domains)}
     certified: dict[str, Certified] = {}
     for need in needs.values():
         certified |= _certificates_for(vault, need, now)
+
     known = dict.fromkeys(name.removeprefix(agent_principal("")) for name in vault.holders)
     departed = [name for name in known if name not in needs and agent_principal(name) not in needs]
     revoked = (*vault.revoked, *(revocation(vault, name) for name in departed))
-    # An agent that has become a server must not look like a server that has become an agent.
+
+    # If an agent has become a server, file its issued certificates under the host's name. Having both holders would
+    # mean the opposite: a former server that is now an agent, and still knows the servers' secrets.
     promoted = {agent_principal(holder): holder for holder, need in needs.items() if need.is_for_server}
     issued = (entry._replace(holder=promoted.get(entry.holder, entry.holder)) for entry in vault.issued)
     return replace(vault, hosts=certified, revoked=revoked, issued=unrevoked(issued, revoked))
 
 
 def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:
-    """Return the vault in which renamed hosts keep their certificates. `names` has the new names by the former ones.
+    """Return the vault in which renamed hosts keep their certificates. `names` maps each old name to the new one.
 
-    Otherwise the former name would count as a host that has left, and the certificate in use would be revoked.
+    Otherwise the old name would count as a host that has left, and the certificate in use would be revoked.
     """
     kinds = (str, agent_principal, ingress_principal)
     holders = {holder_of(old): holder_of(new) for old, new in names.items() for holder_of in kinds}
@@ -194,7 +213,10 @@ def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:
 
 
 def revocation(vault: Vault, host: str) -> Revocation:
-    """What ends when a host leaves."""
+    """Return the revocation for a host that leaves the cluster.
+
+    It lists all certificates that the host may have, and records whether the host knew the servers' secrets.
+    """
     holders = (host, agent_principal(host))
     fingerprints = [fingerprint(vault.hosts[name].identity.certificate) for name in holders if name in vault.hosts]
     fingerprints += [entry.fingerprint for entry in vault.issued if entry.holder in holders]
@@ -203,9 +225,15 @@ def revocation(vault: Vault, host: str) -> Revocation:
 
 
 def _is_agent_only(cluster: DeclaredCluster, host: Host) -> bool:
-    """Whether a host gets the certificate of an agent. Apache Mesos also shows its certificate as a client."""
-    if host.roles and not host.roles & SERVERS:  # for its node exporter
+    """Return whether a host gets an agent's certificate, which unlike a server's cannot identify a TLS client.
+
+    Agents need a server's certificate if they run Apache Mesos, which also presents its certificate as a client, or if
+    a flag requires client certificates.
+    """
+    # A host without Mesos, ZooKeeper or Marathon needs a certificate only for its node exporter.
+    if host.roles and not host.roles & SERVERS:
         return cluster.hardening.protect_monitoring
+
     flags = {**cluster.mesos.master.flags, **cluster.mesos.agent.flags}
     needs_client = not cluster.can(Capability.TLS_WITHOUT_SETUP) or any(
         name.startswith("LIBPROCESS_SSL_REQUIRE") for name in flags
@@ -214,11 +242,16 @@ def _is_agent_only(cluster: DeclaredCluster, host: Host) -> bool:
 
 
 def _certificates_for(vault: Vault, need: Needed, now: datetime) -> dict[str, Certified]:
-    """The entries of `Vault.hosts`. An agent that was a server keeps that certificate too."""
+    """Return the entries of `Vault.hosts` for one needed certificate, issuing or renewing it if necessary.
+
+    A Marathon host also gets a keystore. An agent that used to be a server keeps its server certificate too. The result
+    is empty if the host has no certificate and this machine cannot issue one.
+    """
     name = need.host.name
     former = {name: vault.hosts[name]} if need.holder == agent_principal(name) and name in vault.hosts else {}
     if former and vault.is_recovering and need.holder not in vault.hosts:
         return former
+
     present = _renewed(vault, need, now)
     if not present:
         return former
@@ -228,6 +261,10 @@ def _certificates_for(vault: Vault, need: Needed, now: datetime) -> dict[str, Ce
 
 
 def _renewed(vault: Vault, need: Needed, now: datetime) -> Certified | None:
+    """Return the holder's current certificate, or a new one if that is missing, has wrong names or expires soon.
+
+    Without the CA's key nothing can be issued, and the result is the current certificate or None.
+    """
     present, signer = vault.hosts.get(need.holder), vault.signer
     # During a recovery not all hosts may trust the new authority yet.
     if not signer or need.is_met_by(present, now + RENEWED) or (present and vault.is_recovering):
@@ -236,21 +273,23 @@ def _renewed(vault: Vault, need: Needed, now: datetime) -> Certified | None:
 
 
 def generation(cluster: str, now: datetime) -> Generation:
-    """A new one."""
+    """Create a new CA and new passwords for the cluster with this name."""
     passwords = {name: password() for name in PRINCIPALS}
     return Generation(now.timestamp(), certificates.authority(cluster, now), passwords, password())
 
 
 def advance(cluster: DeclaredCluster) -> Vault:
-    """Store the secrets of the next step of a rotation: old and new ones accepted, the new ones in use, only these.
+    """Move the stored vault to the next step of a rotation, and return it.
 
-    All hosts must have those of the present step. Raises MesosctlError.
+    The steps are: accept a new generation, use the new generation, and drop the old one. All hosts must already have
+    the secrets of the current step. Raises MesosctlError.
     """
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
         present = read(state)
         if not present:
             raise MesosctlError("the cluster has no passwords yet", fix="run: mesosctl secure")
+
         (first, *others), newest = present.generations, present.newest
         if not others:
             advanced = with_successor(replace(present, hosts={}), cluster)
@@ -260,21 +299,27 @@ def advance(cluster: DeclaredCluster) -> Vault:
         else:
             retired = (*present.retired, *(authority.fingerprint for authority in present.authorities[1:]))
             advanced = replace(present, generations=(first,), hosts={}, rotating=True, retired=retired)
+
         write(state, advanced)
     return advanced
 
 
 def with_successor(vault: Vault, cluster: DeclaredCluster) -> Vault:
-    """The first step of a rotation: a new generation is accepted, and not used yet."""
+    """Return the vault at the first step of a rotation, with a new generation that is accepted but not yet used."""
     new = generation(cluster.name, datetime.now(UTC))
-    new = replace(new, made=max(new.made, vault.newest.made + 1))  # another machine's clock may have been ahead
-    if not cluster.can(Capability.TWO_PASSWORDS):  # Apache Mesos logs in with one password only
+    # The new generation must count as the newest, even if another machine's clock was ahead.
+    new = replace(new, made=max(new.made, vault.newest.made + 1))
+    # Apache Mesos can log in to ZooKeeper with only one password, so that password stays.
+    if not cluster.can(Capability.TWO_PASSWORDS):
         new = replace(new, zookeeper=vault.zookeeper)
     return replace(vault, generations=(*vault.generations, new), rotating=True)
 
 
 def with_new_authority(vault: Vault, cluster: DeclaredCluster) -> Vault:
-    """For hosts that trust no authority yet. The passwords stay, because the data of a backup belong to them."""
+    """Return the vault with a new CA and no host certificates. This is for hosts that do not trust any CA yet.
+
+    The passwords stay the same, because data that is restored from a backup is protected by them.
+    """
     now = datetime.now(UTC)
     new = replace(vault.generations[0], authority=certificates.authority(cluster.name, now))
     retired = (*vault.retired, *(authority.fingerprint for authority in vault.authorities))
@@ -282,7 +327,7 @@ def with_new_authority(vault: Vault, cluster: DeclaredCluster) -> Vault:
 
 
 def finish(cluster: DeclaredCluster) -> None:
-    """Store that the rotation is over: no host accepts the old secrets any more."""
+    """Record in the stored vault that the rotation is over, which means that no host accepts the old secrets."""
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
         if present := read(state):
@@ -290,12 +335,17 @@ def finish(cluster: DeclaredCluster) -> None:
 
 
 def keep(cluster: DeclaredCluster) -> None:
-    """Store the secrets of a cluster before any host gets them. Raises MesosctlError."""
+    """Store the cluster's vault. This must happen before any host gets its secrets.
+
+    Raises RefusedError if another run has created or rotated the stored vault meanwhile, and MesosctlError if it cannot
+    be read or written.
+    """
     if not cluster.vault:
         return
     state = ClusterState(cluster.state_dir)
     if read(state) == cluster.vault:
         return
+
     with state_folder(state):
         stored = read(state)
         if stored and not vault_merge.is_up_to(cluster.vault, stored):
@@ -306,16 +356,16 @@ def keep(cluster: DeclaredCluster) -> None:
 
 
 def write(state: ClusterState, vault: Vault) -> None:
-    """Write the secrets, and beside them what people need: the authorities for browsers, and the operators' password.
+    """Write the vault, and next to it two files for people: the CA certificates, and the operator's password.
 
-    The caller holds the state's folder. Raises OSError.
+    The caller must be inside `state_folder(state)`, which locks the folder. Raises OSError.
     """
     for path, content in files(state, vault).items():
         write_private(path, content)
 
 
 def files(state: ClusterState, vault: Vault) -> dict[Path, str]:
-    """The content of the files that `write` writes."""
+    """Return the content of each file that `write` writes, by its path."""
     return {
         state.secrets: json.dumps(asdict(vault), indent=1) + "\n",
         state.authorities: vault.trusted,
@@ -324,5 +374,5 @@ def files(state: ClusterState, vault: Vault) -> dict[Path, str]:
 
 
 def password() -> str:
-    """Of letters, digits, `-` and `_`: every file and address can hold it as it is."""
+    """Return a random password of letters, digits, `-` and `_`, which needs no escaping in any file or URL."""
     return secrets.token_urlsafe(PASSWORD_BYTES)

@@ -1,4 +1,9 @@
-"""Merges two copies of a cluster's secrets: this machine's with those of an export, or of a master."""
+"""Merges two copies of a cluster's vault: this machine's, and one from an export file or a master.
+
+The vault holds the certificates and passwords of a secured cluster. A "generation" is a certificate authority (CA) with
+a set of passwords, and a rotation replaces one generation by the next in three steps. Two copies may be at different
+steps, and each may know certificates or CA keys that the other lacks.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +14,7 @@ from mesosctl.errors import RefusedError
 from mesosctl.model.vault import Vault, authorities, fingerprint, merge_revocations, unrevoked
 
 OTHER_AUTHORITY = "other-authority"
+"""The id with which the user accepts an unrelated vault: `--accept other-authority`."""
 
 
 class RotationStep(IntEnum):
@@ -23,9 +29,10 @@ class RotationStep(IntEnum):
 
 
 def merged(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
-    """The later of two machines' vaults. If they are unrelated, theirs wins only with `may_replace`.
+    """Return the vault that is further along in its rotations, completed with the CA keys that the other one has.
 
-    Raises RefusedError.
+    If both are at the same step, their host certificates and revocations are merged too. If neither descends from the
+    other, `theirs` wins if `may_replace` is true, and otherwise RefusedError is raised.
     """
     if ours.trusted == theirs.trusted:
         return _with_keys_of(theirs, _with_hosts_of_both(ours, theirs))
@@ -33,6 +40,7 @@ def merged(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
         return _with_keys_of(theirs, ours)
     if _follows(theirs, ours) or may_replace:
         return _with_keys_of(ours, theirs)
+
     here, there = (authorities(vault.newest.authority.certificate)[0].made for vault in (ours, theirs))
     raise RefusedError(
         f"this machine and the file have different certificate authorities, made on {here} and {there} UTC, and "
@@ -43,32 +51,40 @@ def merged(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
 
 
 def are_related(one: Vault, other: Vault) -> bool:
-    """Whether they have, or once had, an authority in common."""
+    """Return whether two vaults have a CA in common, counting retired ones."""
     return not _lineage(one).isdisjoint(_lineage(other))
 
 
 def is_up_to(vault: Vault, other: Vault) -> bool:
-    """Whether a vault is at the same step of the same rotation as another, or further."""
+    """Return whether `vault` is at the same rotation step as `other`, or at a later one."""
     return vault.trusted == other.trusted or _follows(vault, other)
 
 
 def _lineage(vault: Vault) -> set[str]:
+    """Return the fingerprints of the vault's current and retired CAs."""
     return {*vault.retired, *(authority.fingerprint for authority in vault.authorities)}
 
 
 def _with_keys_of(other: Vault, vault: Vault) -> Vault:
-    """An export from any step of a rotation brings the keys of the authorities that are still valid."""
+    """Return `vault` with the private CA keys that it lacks taken from `other`.
+
+    An export from any step of a rotation can thus supply the keys of the CAs that are still valid.
+    """
     keyed = {own.authority.certificate: own for own in (*other.generations, *vault.generations) if own.authority.key}
     return replace(vault, generations=tuple(keyed.get(own.authority.certificate, own) for own in vault.generations))
 
 
 def _with_hosts_of_both(ours: Vault, theirs: Vault) -> Vault:
-    """Each host keeps its later certificate, unless either machine has revoked that."""
+    """Merge the host certificates and revocations of two vaults that have the same CAs.
+
+    Each host keeps the certificate that expires later. It is dropped if either vault has revoked it.
+    """
     newer_in_theirs = {
         name: certified
         for name, certified in theirs.hosts.items()
         if name not in ours.hosts or ours.hosts[name].until < certified.until
     }
+
     revoked = merge_revocations(ours.revoked, theirs.revoked)
     revoked_fingerprints = {certificate for revocation in revoked for certificate in revocation.certificates}
     hosts = {
@@ -76,12 +92,13 @@ def _with_hosts_of_both(ours: Vault, theirs: Vault) -> Vault:
         for name, certified in {**ours.hosts, **newer_in_theirs}.items()
         if fingerprint(certified.identity.certificate) not in revoked_fingerprints
     }
+
     issued = unrevoked({*ours.issued, *theirs.issued}, revoked)
     return replace(ours, hosts=hosts, rotating=ours.rotating and theirs.rotating, revoked=revoked, issued=issued)
 
 
 def _follows(later: Vault, earlier: Vault) -> bool:
-    """Whether `later` comes from `earlier` by one or more steps of rotation."""
+    """Return whether `later` results from `earlier` by one or more rotation steps."""
     [earlier_authority] = authorities(earlier.newest.authority.certificate)
     if later.newest.authority.certificate == earlier.newest.authority.certificate:
         return _step(later) > _step(earlier)

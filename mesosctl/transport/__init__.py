@@ -1,18 +1,20 @@
-"""Connections from the control machine to the hosts: SSH, and HTTP to the cluster's programs.
+"""Connects the control machine, where mesosctl runs, to the cluster: by SSH to hosts, and by HTTP to their programs.
 
-The steps of a call, `connection = transport.connect(host)` and then `connection.run(program, …)`:
+A caller writes `connection = transport.connect(host)`, and then `connection.run(program, …)`. These modules do the
+work, in this order:
 
-1. `endpoint`: the inventory's SSH settings, completed by the OpenSSH client configuration (`ssh_config`).
-2. `sockets`: a TCP connection, or the program of a ProxyCommand.
-3. `algorithms` are agreed; `host_keys` checks the server's key. `host_key_scan` asks for keys and stores them.
-4. `login`: private keys, SSH agent, passwords. `prompted_login` asks for what is missing, through `prompts`.
-5. `session`: one command on the connection; `sudo` makes it root's, and `shell` runs several programs in it.
+1. `endpoint` completes the inventory's SSH settings from the OpenSSH client configuration (`ssh_config`).
+2. `sockets` opens a TCP connection, or starts a ProxyCommand.
+3. `algorithms` negotiates the ciphers, and `host_keys` checks the server's key against the stored keys, which
+   `host_key_scan` collects.
+4. `login` tries private keys, the SSH agent and passwords. `prompted_login` and `prompts` ask for missing ones.
+5. `session` runs one command on the connection. `sudo` runs it as root, and `shell` runs several programs in it.
 
-`ssh` puts these together, and `ssh_errors` explains what went wrong. `http` is separate: `route` decides whether
-its connections are direct, or go through a host (`tunnel`).
+`ssh` puts these steps together, and `ssh_errors` explains their failures. `http` is separate from them. `route`
+decides whether an HTTP connection is direct, or goes through an SSH `tunnel` on a host.
 
-The engine sees only `Transport` and `Connection` below. This module imports neither Fabric nor Paramiko, so that
-commands that need no connection start quickly.
+The engine uses only the protocols `Transport` and `Connection` below. This module imports neither Fabric nor Paramiko,
+so that commands which need no connection start quickly.
 """
 
 from __future__ import annotations
@@ -37,7 +39,7 @@ class Completed:
 
 
 class Dialogue(Protocol):
-    """The streams of a running script; see `pipe.Pipe`."""
+    """The standard streams of a running remote script. `pipe.Pipe` implements and documents the methods."""
 
     @property
     def errors(self) -> str: ...
@@ -54,39 +56,46 @@ class Dialogue(Protocol):
 
 
 class Connection(Protocol):
-    """An open connection to one host; used by one thread at a time."""
+    """An open connection to one host. Only one thread may use it at a time."""
 
     def run(self, program: str, on_line: Callable[[str], None], *, timeout: float) -> Completed:
-        """Run a sh program as root (through sudo if the host needs it).
+        """Run a sh program as root, through sudo if necessary, and return its result.
 
-        The whole text is passed to `sh -s` on standard input. `on_line` gets each line of its standard output, without
-        the newline, as it arrives. Raises TransportError (timeout after `timeout` seconds, connection-lost,
-        sudo-password, sudo-refused, interrupted …).
+        The whole text is passed to `sh -s` on standard input. `on_line` gets each line of standard output as it
+        arrives, without the newline. Raises TransportError, for example after `timeout` seconds, or with the causes
+        connection-lost, sudo-password, sudo-refused or interrupted.
 
-        Programs that end with `; exit` share one login, which is much cheaper. They must not read their standard input,
-        and their standard error may be incomplete.
+        Programs that end with `; exit` share one login session, which is much cheaper than a new one for each. Such
+        programs must not read their standard input, and their standard error may be incomplete.
         """
 
     def log_out(self) -> None:
-        """Let the next program have a new login, with the limits and environment that the host has by then."""
+        """End the shared login session, so that the next program gets the host's current limits and environment."""
 
     def put(self, source: BinaryIO, path: str, *, timeout: float) -> None:
-        """Write a stream to a file of root on the host, with mode 0600, through a temporary name in the same folder."""
+        """Copy a stream to a file on the host, owned by root with mode 0600. It is written under a temporary name
+        first.
+
+        The temporary file is in the same folder.
+        """
 
     def download(self, script: str) -> Generator[bytes, None, Completed]:
         """Run a sh script as root, and yield its standard output in constant memory. There is no time limit."""
 
     def upload(self, script: str, chunks: Iterable[bytes]) -> Completed:
-        """Run a sh script as root with this standard input, as far as it reads it. There is no time limit."""
+        """Run a sh script as root, and feed it `chunks` for as long as it reads its input. There is no time limit."""
 
     def pipe(self, script: str) -> Dialogue:
-        """Start a sh script as root, for a dialogue. It has no time limit, and lasts until the next call."""
+        """Start a sh script as root, and return its streams.
+
+        There is no time limit. The streams can be used until the next call on this connection.
+        """
 
     def close(self) -> None: ...
 
 
 class Transport(Protocol):
-    """Opens connections; shared by all threads of a run."""
+    """Opens connections to hosts. All threads of a run share one transport."""
 
     def connect(self, host: Host) -> Connection:
         """Connect, verify the host key, and log in. Raises TransportError."""
@@ -95,11 +104,11 @@ class Transport(Protocol):
         """Make every blocked `connect`, `run` and `put` raise TransportError with the cause `interrupted`."""
 
     def close(self) -> None:
-        """Close what is still open."""
+        """Close all connections that are still open."""
 
 
 class TransportError(MesosctlError):
-    """A connection that could not be made, was lost, or did not become root.
+    """A connection could not be made or was lost, or the user could not become root.
 
     `cause` is one of: unresolvable, unreachable, refused, timeout, host-key-unknown, host-key-changed,
     host-key-unsupported, certificate, authentication, passphrase, wrong-user, account-expired, password-expired,
@@ -114,7 +123,7 @@ class TransportError(MesosctlError):
 
 
 class NoTunnel(TransportError):
-    """A host cannot carry a connection to a service: it is down, refuses the login, or forbids forwarding."""
+    """An SSH tunnel through a host cannot be opened: the host is down, refuses the login, or forbids forwarding."""
 
     is_bastions = False
-    """Whether the fault is that of the host's bastion."""
+    """Whether it was the host's bastion that failed, and not the host itself."""

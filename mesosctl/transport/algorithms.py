@@ -1,4 +1,8 @@
-"""The algorithms that mesosctl offers to an SSH server, and what each side lacks if they have none in common."""
+"""Adjusts how Paramiko negotiates algorithms with an SSH server.
+
+It makes hardened servers and host certificates work. If client and server have no algorithm of some kind in common, the
+error lists what each side offers, so that the user can be told what to add to sshd_config.
+"""
 
 from __future__ import annotations
 
@@ -8,32 +12,39 @@ from paramiko.ssh_exception import IncompatiblePeer
 from mesosctl.support.frozen import frozen
 
 CURVE = "curve25519-sha256"
-"""The name in RFC 8731. Paramiko has this key exchange only under its older name, which hardened servers leave out."""
+"""The name of the Curve25519 key exchange in RFC 8731.
+
+Paramiko knows this exchange only by its older name, which hardened servers do not offer.
+"""
 OLDER_CURVE = f"{CURVE}@libssh.org"
 CERTIFICATE = "-cert-v01@openssh.com"
-"""The ending of the algorithms and key types of certificates."""
+"""The suffix of the algorithm names and key types that stand for certificates."""
 
 
 @frozen()
 class Mismatch:
-    """A kind of algorithm of which the two sides share none."""
+    """A kind of algorithm, such as ciphers, for which client and server have nothing in common."""
 
     keyword: str
-    """The directive of sshd_config that lists them."""
+    """The directive of sshd_config that lists the algorithms of this kind."""
     server: tuple[str, ...]
     client: tuple[str, ...]
     advised: str
-    """The client's algorithm that a hardened server can add at the least cost."""
+    """The client's algorithm that a hardened server can enable with the smallest loss of security."""
 
 
 class NoCommonAlgorithm(IncompatiblePeer):
+    """The negotiation failed. `mismatches` lists every kind of algorithm that client and server do not share."""
+
     def __init__(self, mismatches: list[Mismatch]) -> None:
         super().__init__(", ".join(mismatch.keyword for mismatch in mismatches))
         self.mismatches = mismatches
 
 
 class NegotiatingTransport(Transport):
-    """Adds to Paramiko the standard name of Curve25519, host certificates, and the details of a failure."""
+    """A Paramiko transport that knows Curve25519's standard name, can prefer host certificates, and explains
+    failures.
+    """
 
     _kex_info = Transport._kex_info | {CURVE: Transport._kex_info[OLDER_CURVE]}  # type: ignore[attr-defined]
     _preferred_kex = tuple(
@@ -42,7 +53,7 @@ class NegotiatingTransport(Transport):
         for name in ((CURVE, known) if known == OLDER_CURVE else (known,))
     )
     certificates_first = False
-    """Ask for the host's certificate rather than its plain key."""
+    """Whether to ask for the host's certificate rather than its plain key."""
 
     @property
     def preferred_keys(self) -> tuple[str, ...]:
@@ -58,10 +69,16 @@ class NegotiatingTransport(Transport):
             raise
 
     def _mismatches(self, offer: Message) -> list[Mismatch]:
-        """Compare the server's SSH_MSG_KEXINIT (RFC 4253, 7.1) with ours. Paramiko stops at the first mismatch."""
+        """Return every kind of algorithm in which the server's offer has nothing in common with ours.
+
+        `offer` is the server's SSH_MSG_KEXINIT (RFC 4253, 7.1). Paramiko's own check stops at the first mismatch.
+        """
+        # Skip the random cookie.
         offer.get_bytes(16)
         exchanges, host_keys, ciphers, _, macs = (offer.get_list() for _ in range(5))
+        # These pseudo-algorithms only announce protocol extensions.
         exchanges = [name for name in exchanges if not name.startswith(("ext-info-", "kex-strict-"))]
+
         kinds = (
             ("KexAlgorithms", exchanges, self.preferred_kex, CURVE),
             ("HostKeyAlgorithms", host_keys, self.preferred_keys, "ssh-ed25519"),

@@ -1,6 +1,8 @@
-"""When the certificates end that this command has seen, in handshakes or on hosts. It warns of them as it ends.
+"""Collects the expiry times of the certificates that the current command sees, in TLS handshakes or on hosts.
 
-What the control machine stores would not do: a login alone has no copy, and a colleague may have renewed them.
+When the command finishes, `cli/expiry_warning.py` warns about those that expire soon. The certificates stored on the
+control machine would not be enough for that: a user who only has a password has no copy of them, and a colleague may
+have renewed them.
 """
 
 from __future__ import annotations
@@ -15,12 +17,13 @@ _lock = threading.Lock()
 
 
 def note(host: str, expiries: Iterable[Expiry]) -> None:
-    """Replace what is known of a host, by its name or its address."""
+    """Replace the recorded expiry times of a host. `host` is its name or its address."""
     with _lock:
         _seen[host] = tuple(expiries)
 
 
 def seen() -> dict[str, tuple[Expiry, ...]]:
+    """Return a copy of all recorded expiry times, by host."""
     with _lock:
         return dict(_seen)
 

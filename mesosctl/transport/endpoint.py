@@ -1,8 +1,9 @@
-"""The target of a connection: the host's SSH settings, completed by the operator's OpenSSH client configuration.
+"""Works out where and how to connect to a host by SSH. Every SSH connection of every command starts here.
 
-ssh_config(5) applies to settings that the inventory leaves at their defaults: HostName, User, Port, IdentityFile,
-CertificateFile, IdentityAgent, ProxyJump, ProxyCommand, HostKeyAlias and the known_hosts files. Every connection of
-every command begins here.
+The result is an `SshEndpoint`: an address, a user, keys, and any bastions (jump hosts) on the way. It combines the
+inventory's SSH settings with the operator's OpenSSH client configuration, ssh_config(5). That configuration applies
+only where the inventory leaves a setting at its default. It can supply HostName, User, Port, IdentityFile,
+CertificateFile, IdentityAgent, ProxyJump, ProxyCommand, HostKeyAlias and the known_hosts files.
 """
 
 from __future__ import annotations
@@ -33,9 +34,9 @@ class SshEndpoint:
     """An SSH server, and how to log in to it."""
 
     host: str
-    """The host of the cluster that the connection is for; messages name it."""
+    """The name of the cluster's host that the connection finally leads to. Messages use it."""
     name: str
-    """The server itself: the host's name, or the bastion as the inventory writes it."""
+    """The name of this server: the host's name, or a bastion as the inventory spells it."""
     address: str
     port: int
     user: str
@@ -43,26 +44,27 @@ class SshEndpoint:
     password: Secret | None
     host_keys: tuple[str, ...]
     timeout: float
-    """Seconds for the TCP connection, and of silence during login."""
+    """The time limit in seconds for the TCP connection, and for each silence during the login."""
     jump: SshEndpoint | None = None
-    """The bastion that forwards the connection; itself maybe behind another."""
+    """The bastion that forwards the connection to this server. It may have a `jump` of its own."""
     bastion: bool = False
+    """Whether this server is itself a bastion."""
     proxy_command: str | None = None
     """A program that carries the connection on its standard input and output, if there is no `jump`."""
     certificates: tuple[Path, ...] = ()
-    """Certificates of the user, for any key that they match."""
+    """The user's SSH certificates. Each is used with whichever key it matches."""
     agent: Path | None = None
-    """The SSH agent's socket; None: the one that SSH_AUTH_SOCK names."""
+    """The SSH agent's socket. None means the one in SSH_AUTH_SOCK."""
     host_key_alias: str | None = None
     """The server's name in the user's known_hosts files and in its certificate, if that is not `address`."""
     known_hosts: tuple[Path, ...] = ()
-    """Files that the OpenSSH configuration names."""
+    """The known_hosts files that the OpenSSH configuration lists."""
     passphrase: Secret | None = None
-    """For the user's default keys."""
+    """The passphrase for the user's default keys."""
 
 
 class Endpoints:
-    """Resolves hosts; reads each OpenSSH configuration once. Shared by all threads."""
+    """Resolves hosts to endpoints, and reads each OpenSSH configuration file only once. All threads may share it."""
 
     def __init__(self, cluster: DeclaredCluster) -> None:
         self._cluster = cluster
@@ -70,7 +72,7 @@ class Endpoints:
         self._lock = threading.Lock()
 
     def of(self, host: Host) -> SshEndpoint:
-        """The endpoint of a host, with its bastions. Raises MesosctlError for an unreadable OpenSSH configuration."""
+        """Return the endpoint of a host, with its bastions. Raises MesosctlError if ssh_config cannot be read."""
         address, ssh = destination(host)
         configured = self._settings(address, ssh, host.name)
         return self._endpoint(
@@ -84,9 +86,10 @@ class Endpoints:
         )
 
     def _chain(self, host: Host, jump: str | None, passed: frozenset[str] = frozenset()) -> SshEndpoint | None:
-        """The last of a comma-separated chain of bastions, with the others before it.
+        """Resolve a comma-separated list of bastions, and return the last one, or None if the list is empty.
 
-        `passed`: addresses of bastions that come later on the way.
+        The `jump` of each bastion is the one before it. `visited` has the addresses of the bastions that come later on
+        the way to the host, so that none is used twice.
         """
         names = [name for part in (jump or "").split(",") if (name := part.strip()) and name.lower() != "none"]
         passed |= {_address(name) for name in names}
@@ -96,9 +99,14 @@ class Endpoints:
         return bastion
 
     def _bastion(self, host: Host, name: str, behind: SshEndpoint | None, passed: frozenset[str]) -> SshEndpoint:
-        """A bastion gets the host's key, but never its password, which is for the host alone."""
+        """Return the endpoint of the bastion `name`, written as `[user@]host[:port]`, on the way to `host`.
+
+        A bastion that is itself in the inventory uses its own settings. Any other bastion uses the host's user and key,
+        but never the host's password. `previous` is the bastion through which this one is reached, if any.
+        """
         user, _, location = name.removeprefix("ssh://").rpartition("@")
         address, port = _split_port(location)
+
         places = _places(self._cluster)
         listed = places.get(address) or places.get((address, port or 22))
         base = replace(host.ssh, port=22, jump=None, password=None)
@@ -106,11 +114,14 @@ class Endpoints:
             port = None if listed.ssh.address and port == listed.ssh.port else port
             address, base = destination(listed)
         ssh = replace(base, user=user or base.user, port=port or base.port)
+
         configured = self._settings(address, ssh, host.name)
         if behind is None and base.jump is None and configured.proxy_jump:
-            # The first of a chain may have bastions of its own; ProxyJump below `Host *` names the chain itself again.
+            # The first bastion of a chain may have bastions of its own. Skip those that are in the chain already: a
+            # ProxyJump under `Host *` also applies to the bastions themselves, and would make a loop.
             others = [hop for hop in configured.proxy_jump.split(",") if _address(hop.strip()) not in passed]
             behind = self._chain(host, ",".join(others), passed)
+
         return self._endpoint(
             host.name,
             ssh,
@@ -134,9 +145,14 @@ class Endpoints:
         direct: bool,
         bastion: bool = False,
     ) -> SshEndpoint:
-        """The inventory's settings, completed by the configuration's. `direct`: its ProxyCommand does not count."""
+        """Combine the inventory's settings `ssh` with the OpenSSH settings `configured` into an endpoint.
+
+        The inventory wins wherever it differs from its default. A ProxyCommand is ignored if there is a `jump`, or if
+        `direct` is true because the inventory sets `ssh.jump` itself.
+        """
         default = Ssh()
         keys = (ssh.key.expanduser(),) if ssh.key else configured.identity_files
+
         return SshEndpoint(
             host=host,
             name=name,
@@ -158,12 +174,15 @@ class Endpoints:
         )
 
     def _settings(self, address: str, ssh: Ssh, host: str) -> Settings:
-        """The OpenSSH configuration for a server. Raises MesosctlError."""
+        """Return what the OpenSSH configuration says about the server at `address`. Raises MesosctlError."""
         default = Ssh()
         configuration = self._configuration(ssh.config)
         if configuration is None:
             return Settings(hostname=address)
+
         port = None if ssh.port == default.port else ssh.port
+        # If the inventory sets no user, let the configuration choose one. If it does not, but has `Match user` blocks,
+        # it must be evaluated again with our default user.
         if ssh.user == default.user:
             configured = configuration.settings(address, port=port, host=host)
             if configured.user or not configuration.by_user:
@@ -171,7 +190,10 @@ class Endpoints:
         return configuration.settings(address, user=ssh.user, port=port, host=host)
 
     def _configuration(self, path: Path | None) -> SshConfiguration | None:
-        """The configuration at `path`; None stands for the user's own, which need not exist."""
+        """Return the parsed OpenSSH configuration at `path`, from the cache if it has been read before.
+
+        A `path` of None means ~/.ssh/config. If that file does not exist, the result is None.
+        """
         file = (path or Path("~/.ssh/config")).expanduser()
         with self._lock:
             if path not in self._configurations:
@@ -181,25 +203,26 @@ class Endpoints:
 
 
 def destination(host: Host) -> tuple[str, Ssh]:
-    """The name by which the control machine calls a host, as it would be given to `ssh`, and the settings for it."""
+    """Return the name or address that one would pass to `ssh` for this host, and the host's SSH settings."""
     address, port = _split_port(host.ssh.address or host.entry)
     return address, replace(host.ssh, port=port) if port else host.ssh
 
 
 def member(cluster: DeclaredCluster, host: str) -> Host | None:
-    """The host with this name or address. URLs have both in lower case."""
+    """Return the cluster's host with this name or address, or None. Case is ignored, because URLs use lower case."""
     return _members(cluster).get(host.lower())
 
 
 @once_per_cluster
 def _members(cluster: DeclaredCluster) -> dict[str, Host]:
+    """Return the hosts by their lower-case names and aliases. A name wins over another host's alias."""
     by_alias = {alias.lower(): host for host in reversed(cluster.hosts) for alias in host.aliases}
     return by_alias | {host.name.lower(): host for host in cluster.hosts}
 
 
 @once_per_cluster
 def _places(cluster: DeclaredCluster) -> dict[str | tuple[str, int], Host]:
-    """The hosts by name, and by address and SSH port; the first one if several share these."""
+    """Return the hosts by name, and by pairs of address and SSH port. If several hosts share a key, the first wins."""
     places: dict[str | tuple[str, int], Host] = {}
     for host in cluster.hosts:
         places.setdefault(host.name, host)
@@ -210,12 +233,12 @@ def _places(cluster: DeclaredCluster) -> dict[str | tuple[str, int], Host]:
 
 
 def _address(bastion: str) -> str:
-    """The host in `[user@]host[:port]`."""
+    """Return the host part of `[user@]host[:port]`."""
     return _split_port(bastion.removeprefix("ssh://").rpartition("@")[2])[0]
 
 
 def _split_port(location: str) -> tuple[str, int | None]:
-    """`host`, `host:port`, `[v6]:port` or a bare IPv6 address."""
+    """Split `host`, `host:port`, `[v6]:port` or a bare IPv6 address into the address and the port, if any."""
     if location.startswith("["):
         address, _, rest = location[1:].partition("]")
         port = rest.removeprefix(":")

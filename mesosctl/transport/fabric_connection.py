@@ -1,4 +1,8 @@
-"""Fabric's connection, with a time limit behind bastions, and without a cost that mesosctl has no use for."""
+"""A subclass of Fabric's `Connection`, with which `ssh.py` opens its SSH connections.
+
+It adds a time limit for reaching a host through a bastion (Fabric's "gateway"), and avoids the cost of Invoke's
+attribute handling, which mesosctl does not need.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,11 @@ FabricConfig = fabric.Config
 
 
 class FabricConnection(fabric.Connection):  # type: ignore[misc]
-    """Sets attributes directly. Invoke calls `dir` for each one, to see whether it is a configuration key."""
+    """A Fabric connection that has a time limit behind a bastion, and sets its attributes directly.
+
+    Invoke's own `__setattr__` is slow: it calls `dir` on every assignment to see whether the name is a configuration
+    key.
+    """
 
     __setattr__ = object.__setattr__
 
@@ -22,9 +30,14 @@ class FabricConnection(fabric.Connection):  # type: ignore[misc]
         self._gateway_timeout = gateway_timeout
 
     def open_gateway(self) -> Channel:
-        """A bastion says nothing while it waits for a host that is switched off, which may take minutes."""
+        """Open a channel through the bastion to the host. Raises ChannelException if it takes too long.
+
+        The limit is needed because a bastion stays silent while it waits for a host that is switched off, which may
+        take minutes.
+        """
         self.gateway.open()
         bastion = self.gateway.transport
+
         began = time.monotonic()
         try:
             channel: Channel = bastion.open_channel(

@@ -1,4 +1,7 @@
-"""Verifies a host certificate (PROTOCOL.certkeys of OpenSSH) against the `@cert-authority` lines of known_hosts."""
+"""Verifies an SSH host certificate against the CAs in the `@cert-authority` lines of known_hosts files.
+
+`host_keys.py` uses it for a server that has no stored key. The format is described in OpenSSH's PROTOCOL.certkeys.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,11 @@ from mesosctl.model.known_hosts import matches
 
 
 def flaw(blob: bytes, name: str, authorities: Collection[bytes], revoked: Collection[bytes]) -> str:
-    """Why a certificate does not vouch for the server of that name, or "" if it does."""
+    """Return why the certificate `blob` is not valid for the server `name`, or "" if it is valid.
+
+    The reason completes the sentence "its certificate …". `authorities` are the public keys of the trusted CAs, and
+    `revoked` are revoked keys. Like `blob`, they are in SSH's binary format.
+    """
     try:
         certificate = serialization.load_ssh_public_identity(Message(blob).get_binary() + b" " + base64.b64encode(blob))
         if not isinstance(certificate, serialization.SSHCertificate):
@@ -23,10 +30,13 @@ def flaw(blob: bytes, name: str, authorities: Collection[bytes], revoked: Collec
         signer_text = serialization.ssh.serialize_ssh_public_key(certificate.signature_key())
     except (ValueError, InvalidSignature, UnsupportedAlgorithm):
         return "has no valid signature"
+
     signer = base64.b64decode(signer_text.split()[1])
+    # The signature is the field after the signer's key. It begins with the name of its algorithm.
     signature = Message(blob.rpartition(signer)[2]).get_binary()
     principals = [principal.decode(errors="replace").lower() for principal in certificate.valid_principals]
     now = time.time()
+
     flaws = (
         (signer in revoked, "is signed by a revoked authority"),
         (signer not in authorities, "is signed by another authority"),

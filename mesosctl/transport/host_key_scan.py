@@ -1,8 +1,9 @@
-"""Asks servers for their host keys, and stores trusted ones in the cluster's own known_hosts.
+"""Fetches the SSH host keys of a cluster's hosts, and stores trusted keys in the cluster's own known_hosts file.
 
-A scan asks every host for its key without logging in. Hosts behind a bastion are asked through it. An unknown bastion
-is logged in to with keys only (never with a password) and listed as unknown like any other, so that one question covers
-all. A bastion whose key has changed is refused.
+A scan asks each host for its key without logging in, and returns a `HostKeyScan` (a "finding") for each server. To
+reach a host behind a bastion, it must log in to the bastion. If the bastion's key is unknown, the scan logs in with SSH
+keys only, never with a password. It then reports that bastion as unknown like any other server, so the user can confirm
+all keys at once. A bastion whose key has changed is refused.
 """
 
 from __future__ import annotations
@@ -24,14 +25,16 @@ from mesosctl.transport.ssh import SshTransport
 
 
 class State(StrEnum):
+    """How the key that a server presents compares with the stored keys."""
+
     KNOWN = "known"
-    """The server shows a stored key."""
+    """The server presents a stored key."""
     UNKNOWN = "unknown"
-    """No key is stored for it."""
+    """No key is stored for the server."""
     CHANGED = "changed"
-    """The host presents another key than the stored one, or a revoked one."""
+    """The server presents a key that differs from the stored one, or a revoked key."""
     UNREACHABLE = "unreachable"
-    """The host presented no key; `problem` says why."""
+    """The server presented no key. `HostKeyScan.problem` says why."""
 
 
 @frozen(kw_only=True)
@@ -39,11 +42,11 @@ class HostKeyScan:
     """A server's stored host keys, and the one that it presented."""
 
     host: str
-    """Name of the host, or the bastion as the inventory writes it."""
+    """The name of the host, or a bastion as the inventory spells it."""
     address: str
     port: int
     names: tuple[tuple[str, int], ...]
-    """Names and ports by which its key is looked up."""
+    """The pairs of name and port under which the server's key is looked up in known_hosts."""
     state: State
     key: HostKey | None = None
     """The key that the host presented."""
@@ -52,30 +55,34 @@ class HostKeyScan:
 
     @property
     def pinned(self) -> bool:
-        """Whether the inventory itself names the key, so that no other one can be stored."""
+        """Whether the inventory itself sets the server's key, so that no other key can be stored for it."""
         return any(key.source == INVENTORY for key in self.stored)
 
 
 def scan(cluster: DeclaredCluster, hosts: Sequence[Host], *, parallel: int = 32) -> list[HostKeyScan]:
-    """Ask hosts, and the bastions before them, for their keys, `parallel` at a time.
+    """Ask the hosts and their bastions for their keys, `parallel` hosts at a time.
 
-    The results of bastions come first, then those of hosts in their order.
+    Returns the findings for the bastions first, and then those for the hosts in the given order.
     """
     scanner = _Scanner(cluster)
     with ThreadPoolExecutor(parallel) as pool:
         try:
             failed = list(pool.map(scanner.ask, hosts))
         except BaseException:
-            scanner.transport.interrupt()  # otherwise leaving the pool would wait for all hosts
+            # Leaving the pool would otherwise wait for all hosts, even after Ctrl-C.
+            scanner.transport.interrupt()
             raise
     scanner.transport.close()
+
     scans = [*scanner.found.values(), *(finding for finding in failed if finding)]
     order = {host.name: number for number, host in enumerate(hosts)}
     return sorted(scans, key=lambda finding: order.get(finding.host, -1))
 
 
 def listed(cluster: DeclaredCluster, hosts: Sequence[Host]) -> list[HostKeyScan]:
-    """The stored keys of hosts and their bastions. Does not contact them: the state is known or unknown."""
+    """Return the stored keys of the hosts and their bastions. Nothing is contacted, so each state is KNOWN or
+    UNKNOWN.
+    """
     endpoints, trusted = Endpoints(cluster), TrustedKeys(ClusterState(cluster.state_dir).known_hosts)
     by_address: dict[tuple[str, int], HostKeyScan] = {}
     for host in hosts:
@@ -89,13 +96,18 @@ def listed(cluster: DeclaredCluster, hosts: Sequence[Host]) -> list[HostKeyScan]
 
 
 class _Scanner:
+    """Collects the keys that servers present in `found`, by address and port. Several threads use it at once."""
+
     def __init__(self, cluster: DeclaredCluster) -> None:
         self.transport = SshTransport(cluster)
         self.found: dict[tuple[str, int], HostKeyScan] = {}
         self._lock = threading.Lock()
 
     def ask(self, host: Host) -> HostKeyScan | None:
-        """Connect to a host and its bastions. Returns a finding only if there was no key."""
+        """Connect to a host through its bastions, and record the key of each server on the way.
+
+        Returns an UNREACHABLE finding if the host presented no key, and otherwise None.
+        """
         try:
             self.transport.show_key(host, lambda endpoint, stored, key: self._met(host, endpoint, stored, key))
         except TransportError as error:
@@ -111,6 +123,7 @@ class _Scanner:
         return None
 
     def _met(self, host: Host, endpoint: SshEndpoint, stored: Stored, key: HostKey) -> None:
+        """Compare a server's key with the stored keys and record the result. Abort if a bastion's key has changed."""
         state = State.KNOWN
         try:
             judge(endpoint, stored, key)
@@ -130,7 +143,8 @@ def _finding(
     endpoint: SshEndpoint, host: Host, state: State, stored: Stored, key: HostKey | None = None
 ) -> HostKeyScan:
     names = [(endpoint.address, endpoint.port)]
-    if not endpoint.bastion:  # the inventory's own address, which an alias of ssh_config may have translated
+    # Also use the inventory's own address, because ssh_config may have translated it into another one.
+    if not endpoint.bastion:
         names.append((host.entry, host.ssh.port))
     return HostKeyScan(
         host=endpoint.name,
@@ -144,15 +158,16 @@ def _finding(
 
 
 def verifiable(cluster: DeclaredCluster, hosts: Iterable[Host]) -> list[Host]:
-    """The hosts for which this machine has a key, or an authority. None is contacted."""
+    """Return the hosts for which this machine has a stored key or a CA. No host is contacted."""
     endpoints, trusted = Endpoints(cluster), TrustedKeys(ClusterState(cluster.state_dir).known_hosts)
     return [host for host in hosts if (stored := trusted.stored(endpoints.of(host))).keys or stored.authorities]
 
 
 def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:
-    """Store the keys that servers presented in the cluster's known_hosts, replacing older ones.
+    """Store the keys that servers presented in the cluster's known_hosts file, replacing their older keys.
 
-    Lines of other servers stay. One writer at a time, by rename. Raises MesosctlError if it cannot be written.
+    The lines of other servers stay. The file is replaced atomically, under a lock. Raises MesosctlError if it cannot be
+    written.
     """
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
@@ -160,6 +175,7 @@ def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:
         new = [finding for finding in findings if finding.key and not _holds(known, finding)]
         gone = {known_name(*name): name for finding in new for name in finding.names}
         old = {entry.line for name in gone.values() for entry in known.entries(*name) if not entry.revoked}
+
         lines = state.known_hosts.read_text(encoding="utf-8").splitlines() if state.known_hosts.exists() else []
         kept = [_without(line, gone) if number in old else line for number, line in enumerate(lines, 1)]
         added = [f"{','.join(known_name(*name) for name in f.names)} {f.key.text}" for f in new if f.key]
@@ -167,7 +183,7 @@ def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:
 
 
 def not_stored(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> list[HostKeyScan]:
-    """The servers whose keys `store` would write."""
+    """Return the findings whose keys `store` would write."""
     try:
         known = KnownHosts(ClusterState(cluster.state_dir).known_hosts)
     except OSError:
@@ -176,13 +192,13 @@ def not_stored(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> lis
 
 
 def _holds(known: KnownHosts, finding: HostKeyScan) -> bool:
-    """Whether the file already has the known key under all names."""
+    """Return whether the server's key is known, and the file has it under all of the server's names."""
     key = finding.key.text if finding.key else ""
     return finding.state is State.KNOWN and all(key in known.lookup([name], port) for name, port in finding.names)
 
 
 def _without(line: str, gone: Container[str]) -> str:
-    """A line without some of its names. Empty if it has no others, or hashed ones."""
+    """Return a known_hosts line without the `removed_names` and without hashed names, or "" if no name is left."""
     names, _, key = line.partition(" ")
     others = [name for name in names.split(",") if name.lower() not in gone and not name.startswith("|1|")]
     return f"{','.join(others)} {key}" if others else ""

@@ -1,8 +1,9 @@
-"""Host keys, and their verification: known, unknown or changed, for hosts and for bastions.
+"""Looks up the stored SSH host keys of hosts and bastions, and checks the key that a server presents against them.
 
-There are three sources, and the first that knows the server decides: the cluster's own keys (pinned in the inventory,
-or stored by `hosts trust`), the user's known_hosts files, and the system's. A key marked @revoked in any of them is
-refused. A server without a stored key may present a certificate of a @cert-authority.
+There are three sources of keys, and the first one that knows the server decides. First come the cluster's own keys,
+which are pinned in the inventory or stored by `mesosctl hosts trust`. Then come the user's known_hosts files, and then
+the system's. A key that any source marks as `@revoked` is refused. A server without a stored key may instead present a
+certificate that a `@cert-authority` has signed.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from mesosctl.transport.endpoint import SshEndpoint
 
 @frozen()
 class HostKey:
-    """`blob` is the decoded base64 of `ssh-ed25519 AAAA…` (RFC 4253, 6.6)."""
+    """A public SSH host key. `blob` is the decoded base64 part of `ssh-ed25519 AAAA…` (RFC 4253, 6.6)."""
 
     type: str
     blob: bytes
@@ -31,11 +32,11 @@ class HostKey:
 
     @property
     def file(self) -> str:
-        """The known_hosts file that has it; "" for another source."""
+        """The known_hosts file that the key comes from, or "" if it has another source."""
         return self.source.rpartition(" line ")[0]
 
     certificate: bytes = b""
-    """The certificate in which a server presented the key."""
+    """The certificate in which the server presented the key, if it used one."""
 
     @property
     def fingerprint(self) -> str:
@@ -45,7 +46,7 @@ class HostKey:
 
     @property
     def text(self) -> str:
-        """`type base64`, the form of known_hosts and of the inventory."""
+        """The key as `type base64`, which is its form in known_hosts and in the inventory."""
         return f"{self.type} {base64.b64encode(self.blob).decode()}"
 
 
@@ -66,7 +67,7 @@ def parse_key(text: str, source: str) -> HostKey | None:
 
 SYSTEM = Path("/etc/ssh/ssh_known_hosts")
 INVENTORY = "the inventory"
-"""Source of keys that are pinned there."""
+"""The `HostKey.source` of keys that are pinned in the inventory."""
 CORRECT_PINNED_KEY = (
     "someone may be intercepting the connection, or the host was reinstalled: ask its owner, compare the fingerprint, "
     "then correct host_keys in the inventory"
@@ -80,11 +81,11 @@ class Stored:
     keys: Sequence[HostKey]
     revoked: Sequence[HostKey]
     authorities: Sequence[HostKey] = ()
-    """Keys that may sign its certificate; none if it has stored keys."""
+    """The keys of the CAs that may sign the server's certificate. Empty if the server has stored keys."""
 
 
 class TrustedKeys:
-    """The stored keys of a run. Each file is read once; shared by all threads."""
+    """Looks up stored host keys during one run. It reads each file only once, and all threads may share it."""
 
     def __init__(self, cluster_file: Path) -> None:
         self._read = functools.cache(_read)
@@ -92,13 +93,19 @@ class TrustedKeys:
         self._defaults = (Path("~/.ssh/known_hosts").expanduser(), SYSTEM)
 
     def stored(self, endpoint: SshEndpoint) -> Stored:
-        """The keys of the first source that knows the endpoint's address and port, or its HostKeyAlias."""
+        """Return the trusted and the revoked keys of a server, found by its address and port or by its HostKeyAlias.
+
+        The trusted keys come from the first source that knows the server, and the revoked keys from all sources. If no
+        source has a trusted key, the result has the CAs for the server instead.
+        """
         place = (endpoint.address, endpoint.port)
         keys, revoked = _keys(self._cluster, *place)
         pinned = [key for text in endpoint.host_keys if (key := parse_key(text, INVENTORY)) is not None]
-        # The loader also fills in what `hosts trust` has stored; then the file is what messages should name.
+        # The inventory loader also puts the keys that `hosts trust` has stored into `host_keys`. For those, use the
+        # entry from the file, so that messages point to the file and not to the inventory.
         lines = {key.blob: key for key in keys}
         keys = [lines.get(key.blob, key) for key in pinned] or keys
+
         tables = [self._read(path) for path in dict.fromkeys([*endpoint.known_hosts, *self._defaults])]
         places = [(endpoint.host_key_alias, Ssh().port), place] if endpoint.host_key_alias else [place]
         for name, port in places:
@@ -108,6 +115,7 @@ class TrustedKeys:
                 revoked += refused
         if keys:
             return Stored(keys, revoked)
+
         readable = [table for table in (self._cluster, *tables) if table]
         authorities = [key for table in readable for key in _parsed(table, table.authorities(*places[0]))]
         if authorities:  # their keys may be revoked under a name without the port
@@ -118,6 +126,7 @@ class TrustedKeys:
 
 
 def _read(path: Path) -> KnownHosts | None:
+    """Parse a known_hosts file. Return None if it cannot be read, in which case it verifies no key."""
     try:
         return KnownHosts(path)
     except OSError:
@@ -125,7 +134,7 @@ def _read(path: Path) -> KnownHosts | None:
 
 
 def _keys(table: KnownHosts | None, name: str, port: int) -> tuple[list[HostKey], list[HostKey]]:
-    """The trusted and the revoked keys of a server in a known_hosts file."""
+    """Return the trusted and the revoked keys of a server in a known_hosts file."""
     if table is None:
         return [], []
     entries = table.entries(name, port)
@@ -138,7 +147,11 @@ def _parsed(table: KnownHosts, entries: Sequence[HostKeyEntry]) -> list[HostKey]
 
 
 def judge(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> None:
-    """Raise TransportError (host-key-unknown, host-key-changed) unless the server's key is stored."""
+    """Check that the key a server presents is a stored one, or is certified by a trusted CA.
+
+    Raises TransportError otherwise. Its cause is `host-key-changed` if the key is revoked or another key is stored, and
+    `host-key-unknown` if no key is stored.
+    """
     where = f"{endpoint.address} port {endpoint.port}"
     revoked = next((r for r in stored.revoked if r.blob == key.blob), None)
     if revoked is not None:
@@ -148,6 +161,7 @@ def judge(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> None:
             host=endpoint.host,
             fix="find out what is answering at this address before you connect to it again",
         )
+
     if any(known.blob == key.blob for known in stored.keys):
         return
     if stored.keys:
@@ -159,6 +173,7 @@ def judge(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> None:
             host=endpoint.host,
             fix=CORRECT_PINNED_KEY if known.source == INVENTORY else changed_host_keys.advice(endpoint.name),
         )
+
     uncertified = ""
     if stored.authorities:
         if not (flaw := _certificate_flaw(endpoint, stored, key)):
@@ -173,7 +188,7 @@ def judge(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> None:
 
 
 def _certificate_flaw(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> str:
-    """Why no authority vouches for the server's key, or ""."""
+    """Return why no trusted CA certifies the server's key, or "" if one does."""
     from mesosctl.transport.host_certificates import flaw
 
     if not key.certificate:

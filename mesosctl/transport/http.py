@@ -1,8 +1,9 @@
-"""HTTP requests to the cluster's own programs, over one connection that is kept open.
+"""The HTTP client with which mesosctl talks to a cluster's own programs, such as Marathon and the Mesos master.
 
-Uses the standard library's client over a socket that the caller may provide (`mesosctl.transport.route` provides them
-for a cluster). Proxies of the environment are ignored, because hosts of the cluster are not reached through them.
-Certificates and their names are always verified.
+`HttpServer` represents one such server, and keeps one connection to it open. It uses `http.client` over a socket that
+the caller may provide, as `mesosctl.transport.route` does to tunnel through SSH. Proxy environment variables are
+ignored, because a cluster's hosts are not reached through a proxy. Certificates and their host names are always
+verified.
 """
 
 from __future__ import annotations
@@ -34,16 +35,16 @@ _EXPIRED = 10
 
 CONNECT_SECONDS = 5.0
 ANSWER_SECONDS = 60.0
-"""Time limit for the next part of an answer. Marathon answers a change once it is stored."""
+"""The time limit for each read of a response. It is long, because Marathon replies only once it has stored a change."""
 PORTS = {"http": 80, "https": 443}
 
 Dial = Callable[[str, int], socket.socket]
-"""Connects to a host and port. Raises OSError, or TransportError."""
+"""A function that connects to a host and port. It raises OSError or TransportError."""
 
 
 @frozen()
 class Login:
-    """A user and password of HTTP's basic scheme."""
+    """A user name and password for HTTP basic authentication."""
 
     user: str
     password: str
@@ -65,12 +66,12 @@ class HttpAnswer:
 
     @property
     def json(self) -> Any:
-        """Raises ValueError if the body is not JSON."""
+        """The body, parsed as JSON. Raises ValueError if it is not JSON."""
         return json.loads(self.body)
 
 
 class HttpServer:
-    """A server at `http[s]://host[:port]`. Not thread-safe."""
+    """A client for the server at `http[s]://host[:port]`. It is not thread-safe."""
 
     def __init__(
         self,
@@ -83,11 +84,16 @@ class HttpServer:
         advice: Mapping[str, str] | None = None,
         renew: Callable[[], HttpServer | None] = lambda: None,
     ) -> None:
-        """`ca_file`: the only trusted authorities, in PEM. None: `authorities`, as PEM, or else the system's.
-        `advice` replaces the fixes of failures, by their cause. `renew` is asked once if the certificate is not
-        trusted, and may return the same server with newer authorities and a newer login.
+        """Validate the URL and set up TLS. No connection is opened yet.
 
-        Raises UsageError, MesosctlError.
+        - `ca_file` is a PEM file with the only CAs to trust. Without it, the PEM text `authorities` is used, or else
+          the system's CAs.
+        - `dial` opens the socket. By default it connects directly.
+        - `advice` maps the cause of a TransportError to a fix that replaces the default one.
+        - `renew` is called once if the server's certificate is not trusted. It may return a client for the same server
+          with newer CAs and credentials, which this client then takes over.
+
+        Raises UsageError for an invalid URL, and MesosctlError if the CAs cannot be read.
         """
         self.url = url.rstrip("/")
         try:
@@ -97,10 +103,12 @@ class HttpServer:
             raise UsageError(
                 f"{url} is not a valid address: {error}", fix="use http://HOST:PORT or https://HOST:PORT"
             ) from None
+
         if parts.scheme not in PORTS or not parts.hostname or parts.query or parts.fragment:
             raise UsageError(f"{url} is not a server's address", fix="use http://HOST:PORT or https://HOST:PORT")
         if "@" in parts.netloc:
             raise UsageError("a login in the address would be visible to other users", fix="pass the login with --user")
+
         self._host, self._port, self._prefix = parts.hostname, port or PORTS[parts.scheme], parts.path
         self.has_login = login is not None
         self._authorization = {"Authorization": login.header} if login else {}
@@ -113,11 +121,11 @@ class HttpServer:
 
     @property
     def name(self) -> str:
-        """Host and port."""
+        """The server's `host:port`, for messages."""
         return f"{bracketed(self._host)}:{self._port}"
 
     def duplicate(self) -> HttpServer:
-        """The same server with a connection of its own, for another thread."""
+        """Return a client for the same server with its own connection, for use in another thread."""
         twin = copy.copy(self)
         twin._connection = None
         return twin
@@ -134,11 +142,13 @@ class HttpServer:
         query: Mapping[str, Any] | None = None,
         headers: Mapping[str, str] | None = None,
     ) -> HttpAnswer:
-        """Send a request; `body` is sent as JSON. Values of `query` may be lists.
+        """Send a request and return the whole response. `body` is sent as JSON, and values of `query` may be lists.
 
-        If a kept connection has ended, a GET is sent again over a new one; changes always use a new one. Raises
-        TransportError: unresolvable, unreachable, refused, timeout, certificate, connection-lost; and what `dial`
-        raises.
+        A GET reuses the open connection, and is sent again on a new one if the server has closed it. Other methods
+        always use a new connection, and are never repeated.
+
+        Raises whatever `dial` raises, and TransportError with the cause unresolvable, unreachable, refused, timeout,
+        certificate or connection-lost.
         """
         headers = {"Accept": "application/json, text/plain;q=0.5", **(headers or {})}
         data = None
@@ -146,6 +156,7 @@ class HttpServer:
             data = json.dumps(body).encode()
             headers["Content-Type"] = "application/json"
         target = self._prefix + path + (f"?{urlencode(query, doseq=True)}" if query else "")
+
         if method != "GET":
             self.close()
         kept = self._connection is not None
@@ -165,7 +176,7 @@ class HttpServer:
             raise
 
     def stream(self, path: str, body: object) -> http.client.HTTPResponse:
-        """POST `body`, and return the answer as soon as its head has come. Raises as `request` does."""
+        """POST `body` as JSON, and return the response as soon as its headers have arrived. Raises like `request`."""
         headers = {"Accept": "application/json", "Content-Type": "application/json"}
         return self.open("POST", path, json.dumps(body).encode(), headers, ANSWER_SECONDS)
 
@@ -177,7 +188,10 @@ class HttpServer:
         headers: Mapping[str, str],
         seconds: float | None,
     ) -> http.client.HTTPResponse:
-        """Like `stream`, for any request. Pieces of `body` are sent as they come. `seconds`: see ANSWER_SECONDS."""
+        """Send any request on a new connection, and return the response as soon as its headers have arrived.
+
+        An iterable `body` is sent piece by piece. `seconds` limits each wait on the socket, and None means no limit.
+        """
         self.close()
         try:
             self._connection = http.client.HTTPConnection(self._host, self._port)
@@ -190,11 +204,12 @@ class HttpServer:
             raise self._failure(error) from None
 
     def abort(self) -> None:
-        """End the connection of a `stream`, even while another thread reads it."""
+        """Shut down the connection of a `stream`, even while another thread is reading from it."""
         connection = self._connection
         if connection and (opened := connection.sock):
             with suppress(OSError):
-                socket.socket.shutdown(opened, socket.SHUT_RDWR)  # that of TLS would take its state from the reader
+                # Bypass SSLSocket.shutdown, which would discard the TLS state that the reading thread is using.
+                socket.socket.shutdown(opened, socket.SHUT_RDWR)
 
     def close(self) -> None:
         if self._connection is not None:
@@ -202,10 +217,12 @@ class HttpServer:
             self._connection = None
 
     def _ask(self, method: str, target: str, data: bytes | None, headers: Mapping[str, str]) -> HttpAnswer:
+        """Send one request on the open connection, or on a new one if there is none, and read the whole response."""
         if self._connection is None:
             connection = http.client.HTTPConnection(self._host, self._port)
             connection.sock = self._connect()
             self._connection = connection
+
         self._connection.request(method, target, data, {**self._authorization, **headers})
         answer = self._connection.getresponse()
         server_time.note(self._host, answer.getheader("Date"))
@@ -215,9 +232,11 @@ class HttpServer:
         return HttpAnswer(answer.status, {name.lower(): value for name, value in answer.getheaders()}, body)
 
     def _connect(self) -> socket.socket:
+        """Open a socket to the server. If its certificate is not trusted, try once more with what `renew` returns."""
         try:
             return self._open_socket()
-        except ssl.SSLCertVerificationError:  # nothing has been sent yet
+        # Retrying is safe, because nothing has been sent yet.
+        except ssl.SSLCertVerificationError:
             renewed, self._renew = self._renew(), lambda: None
             if not renewed:
                 raise
@@ -225,10 +244,12 @@ class HttpServer:
         return self._open_socket()
 
     def _open_socket(self) -> socket.socket:
+        """Connect to the server. For HTTPS, also do the TLS handshake and record when the certificate expires."""
         connection = self._dial(self._host, self._port)
         connection.settimeout(ANSWER_SECONDS)
         if self._tls is None:
             return connection
+
         try:
             secured = self._tls.wrap_socket(connection, server_hostname=self._host)
         except BaseException:
@@ -239,12 +260,13 @@ class HttpServer:
         return secured
 
     def _failure(self, error: Exception) -> TransportError:
+        """Return the TransportError for an exception, with the caller's `advice` unless the certificate has expired."""
         failure = self._explained(error)
         fix = failure.fix if _has_expired(error) else self._advice.get(failure.cause, failure.fix)
         return TransportError(failure.cause, failure.what, host=self.name, fix=fix)
 
     def _explained(self, error: Exception) -> TransportError:
-        """Turn an error of sockets, TLS or HTTP into one that users understand."""
+        """Turn a socket, TLS or HTTP exception into a TransportError that users can understand."""
         if _has_expired(error):
             fix = "`mesosctl status`, on a machine with the cluster's inventory, says how to renew it"
             what = "its certificate is not trusted: certificate has expired"
@@ -256,6 +278,7 @@ class HttpServer:
                 host=self.name,
                 fix="use --ca-file for its authority's certificate, and the host name that its certificate contains",
             )
+
         if isinstance(error, TimeoutError):
             return TransportError("timeout", "did not respond in time", host=self.name, fix=_FIREWALL)
         if isinstance(error, socket.gaierror):
@@ -264,6 +287,7 @@ class HttpServer:
             return TransportError(
                 "refused", "nothing is listening on this port", host=self.name, fix="is it running on that host?"
             )
+
         if isinstance(error, ssl.SSLError | http.client.BadStatusLine) and not isinstance(
             error, http.client.RemoteDisconnected
         ):
@@ -272,7 +296,8 @@ class HttpServer:
         if isinstance(error, ConnectionError | http.client.HTTPException):
             hint = None if self._tls else f"if it uses TLS, try https://{self.name}"
             return TransportError("connection-lost", f"ended the connection ({_text(error)})", host=self.name, fix=hint)
-        # firewalld's rejection arrives as "No route to host", and over IPv6 as "Permission denied"
+
+        # A rejection by firewalld arrives as "No route to host", or over IPv6 as "Permission denied".
         is_rejected = isinstance(error, OSError) and error.errno in (errno.EHOSTUNREACH, errno.EACCES)
         hint = _FIREWALL if is_rejected else None
         return TransportError("unreachable", f"cannot be reached ({_text(error)})", host=self.name, fix=hint)
@@ -298,11 +323,14 @@ def _context(ca_file: Path | None, authorities: str) -> ssl.SSLContext:
 
 
 def _expiries(connection: ssl.SSLSocket, *, has_own_authorities: bool) -> Iterator[Expiry]:
-    """When the verified certificate of a server ends, and the authority of ours that has signed it."""
+    """Yield the expiry times of a server's verified certificate and, if we supplied the CAs, of the CA that signed
+    it.
+    """
     certificate: dict[str, Any] = connection.getpeercert() or {}
     since, until = (int(ssl.cert_time_to_seconds(certificate[key])) for key in ("notBefore", "notAfter"))
     if not has_own_authorities:
-        # A proxy with a certificate from an ACME service would otherwise be reported from its first day.
+        # Count a short-lived certificate as an ingress certificate, for which the warning comes later. Otherwise a
+        # proxy with an ACME certificate would get an expiry warning from the certificate's first day.
         is_short_lived = until - since <= NOTICE.total_seconds()
         yield Expiry(INGRESS if is_short_lived else HOST, until)
         return
