@@ -64,8 +64,8 @@ class LabState:
 
         self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         if not self.key.exists():
-            new = Ed25519PrivateKey.generate().private_bytes(Encoding.PEM, PrivateFormat.OpenSSH, NoEncryption())
-            self.write(self.key, new.decode())
+            new_key = Ed25519PrivateKey.generate().private_bytes(Encoding.PEM, PrivateFormat.OpenSSH, NoEncryption())
+            self.write(self.key, new_key.decode())
         private = load_ssh_private_key(self.key.read_bytes(), password=None)
         return private.public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).decode()
 
@@ -79,13 +79,13 @@ def lab_state(name: str) -> LabState:
 
 
 @contextmanager
-def locked(name: str, waiting: Callable[[], None]) -> Iterator[None]:
+def locked(name: str, on_wait: Callable[[], None]) -> Iterator[None]:
     """Hold the machine-wide lock `name`. If another process has it, call `on_wait` and then block until it is free."""
     MACHINE_STATE.mkdir(parents=True, exist_ok=True)
     with (MACHINE_STATE / f"{name}.lock").open("w") as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            waiting()
+            on_wait()
             fcntl.flock(lock, fcntl.LOCK_EX)
         yield

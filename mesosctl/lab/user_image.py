@@ -98,10 +98,12 @@ def _require_package_manager(docker: DockerEngine, image: UserImage, image_id: s
     probe = "command -v apt-get || command -v dnf || true"
     fix = "use a full image of Debian, Ubuntu or the RHEL family, such as ubuntu:24.04 or rockylinux/rockylinux:9"
     try:
-        found = docker.run("run", "--rm", "--network=none", "--user=0", "--entrypoint=/bin/sh", image_id, "-c", probe)
+        manager_path = docker.run(
+            "run", "--rm", "--network=none", "--user=0", "--entrypoint=/bin/sh", image_id, "-c", probe
+        )
     except DockerError as error:
         raise UsageError(f"the image {image} cannot run a shell: {error.what}", fix=fix) from error
-    if not found:
+    if not manager_path:
         raise UsageError(f"the image {image} has neither apt-get nor dnf", fix=fix)
 
 

@@ -55,7 +55,7 @@ def authority(cluster: str, now: datetime) -> Identity:
     return _signed(builder, key, key)
 
 
-def certified(by: Identity, names: tuple[str, ...], now: datetime, *, as_client: bool = True) -> Certified:
+def certified(ca: Identity, names: tuple[str, ...], now: datetime, *, as_client: bool = True) -> Certified:
     """Create a key and a certificate for a host with these names and addresses, signed by `ca`.
 
     The first name becomes the subject. With `as_client`, the certificate also identifies the host as a TLS client,
@@ -64,7 +64,7 @@ def certified(by: Identity, names: tuple[str, ...], now: datetime, *, as_client:
     from cryptography import x509
     from cryptography.x509.oid import ExtendedKeyUsageOID
 
-    signer = x509.load_pem_x509_certificate(by.certificate.encode())
+    signer = x509.load_pem_x509_certificate(ca.certificate.encode())
     key = _new_key()
     usage = [ExtendedKeyUsageOID.SERVER_AUTH, *([ExtendedKeyUsageOID.CLIENT_AUTH] if as_client else [])]
     identifier = signer.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
@@ -76,7 +76,7 @@ def certified(by: Identity, names: tuple[str, ...], now: datetime, *, as_client:
         .add_extension(x509.ExtendedKeyUsage(usage), critical=False)
         .add_extension(x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier), critical=False)
     )
-    return Certified(_signed(builder, key, _key(by)), "", names, (now + VALID).timestamp())
+    return Certified(_signed(builder, key, _key(ca)), "", names, (now + VALID).timestamp())
 
 
 def adopted(identity: Identity, authorities: str) -> Certified | None:
@@ -101,9 +101,9 @@ def adopted(identity: Identity, authorities: str) -> Certified | None:
     )
 
 
-def same_names(one: tuple[str, ...], other: tuple[str, ...]) -> bool:
+def same_names(names: tuple[str, ...], other_names: tuple[str, ...]) -> bool:
     """Return whether two lists have the same names in the same order. All spellings of an IPv6 address are equal."""
-    return one == other or list(map(_general, one)) == list(map(_general, other))
+    return names == other_names or list(map(_general, names)) == list(map(_general, other_names))
 
 
 def identifies_clients(certificate: str) -> bool:
@@ -131,13 +131,15 @@ def keystore(identity: Identity, authorities: str, password: str) -> str:
     return base64.b64encode(data).decode()
 
 
-def is_keystore_of(present: str, identity: Identity, authorities: str, password: str) -> bool:
+def is_keystore_of(stored_keystore: str, identity: Identity, authorities: str, password: str) -> bool:
     """Return whether the base64 `stored_keystore` has the content that `create_keystore` would put into it."""
     from cryptography import x509
     from cryptography.hazmat.primitives.serialization import pkcs12
 
     try:
-        key, certificate, trusted = pkcs12.load_key_and_certificates(base64.b64decode(present), password.encode())
+        key, certificate, trusted = pkcs12.load_key_and_certificates(
+            base64.b64decode(stored_keystore), password.encode()
+        )
     except ValueError:
         return False
     expected = x509.load_pem_x509_certificates((identity.certificate + authorities).encode())
@@ -195,12 +197,14 @@ def _builder(
     )
 
 
-def _signed(builder: x509.CertificateBuilder, key: EllipticCurvePrivateKey, by: EllipticCurvePrivateKey) -> Identity:
+def _signed(
+    builder: x509.CertificateBuilder, key: EllipticCurvePrivateKey, signing_key: EllipticCurvePrivateKey
+) -> Identity:
     """Sign the certificate with `signing_key`, and return it together with its own private `key`, as PEM."""
     from cryptography.hazmat.primitives import hashes, serialization
 
-    text = key.private_bytes(
+    key_pem = key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
-    certificate = builder.sign(by, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
-    return Identity(certificate.decode(), text.decode())
+    certificate = builder.sign(signing_key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+    return Identity(certificate.decode(), key_pem.decode())

@@ -21,8 +21,10 @@ def with_held(vault: Vault, held: Mapping[str, Held]) -> Vault:
 
     `held` maps each host's name to its files. Revoked certificates are dropped, wherever they come from.
     """
-    revoked = {entry for gone in vault.revoked for entry in gone.certificates}
-    hosts = {name: own for name, own in vault.hosts.items() if fingerprint(own.identity.certificate) not in revoked}
+    revoked = {entry for revocation in vault.revoked for entry in revocation.certificates}
+    hosts = {
+        name: stored for name, stored in vault.hosts.items() if fingerprint(stored.identity.certificate) not in revoked
+    }
 
     for host, files in held.items():
         # An interrupted renewal leaves a host with two certificates. Sorting lets the one that expires later win.
@@ -51,8 +53,8 @@ def _valid(vault: Vault, host: str, files: Held) -> Iterator[tuple[str, Certifie
     if it is new to the vault.
     """
     for identity in dict.fromkeys(map(identity_in, files.own)):
-        if known := [name for name in (host, agent_principal(host)) if _has(vault, name, identity)]:
-            yield known[0], vault.hosts[known[0]]
+        if known_holders := [name for name in (host, agent_principal(host)) if _has(vault, name, identity)]:
+            yield known_holders[0], vault.hosts[known_holders[0]]
         elif certified := _verified(vault, host, identity):
             yield (host if certificates.identifies_clients(identity.certificate) else agent_principal(host)), certified
 

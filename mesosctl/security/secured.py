@@ -27,21 +27,23 @@ def secured(cluster: AnyCluster, vault: Vault) -> AnyCluster:
     source = f"file:{ClusterState(cluster.state_dir).secrets}"
     cluster = _as_declared(cluster, source)
 
-    own = {name: Secret(source, vault.passwords[name]) for name in (OPERATOR, AGENT, MARATHON)}
-    given = cluster.mesos.authentication or Authentication(credentials=MappingProxyType({}), operators="all")
-    granted = replace(
-        given,
-        credentials=MappingProxyType({**own, **given.credentials}),
-        agents=given.agents or AGENT,
-        marathon=given.marathon or MARATHON,
+    generated_credentials = {name: Secret(source, vault.passwords[name]) for name in (OPERATOR, AGENT, MARATHON)}
+    declared_authentication = cluster.mesos.authentication or Authentication(
+        credentials=MappingProxyType({}), operators="all"
+    )
+    authentication = replace(
+        declared_authentication,
+        credentials=MappingProxyType({**generated_credentials, **declared_authentication.credentials}),
+        agents=declared_authentication.agents or AGENT,
+        marathon=declared_authentication.marathon or MARATHON,
     )
 
     # During a rotation, ZooKeeper has a password for each generation of secrets. The first one is in use.
     passwords = dict.fromkeys(generation.zookeeper for generation in vault.generations)
-    login, *others = (Credentials(ZOOKEEPER_USER, Secret(source, password)) for password in passwords)
+    login, *other_logins = (Credentials(ZOOKEEPER_USER, Secret(source, password)) for password in passwords)
     zookeeper = cluster.zookeeper
     if not zookeeper.credentials:
-        zookeeper = replace(zookeeper, credentials=login, other_logins=tuple(others))
+        zookeeper = replace(zookeeper, credentials=login, other_logins=tuple(other_logins))
 
     hosts = tuple(
         replace(host, certificate=certified.identity.certificate, key=Secret(source, certified.identity.key))
@@ -54,7 +56,9 @@ def secured(cluster: AnyCluster, vault: Vault) -> AnyCluster:
         cluster,
         vault=vault,
         hosts=hosts,
-        mesos=replace(cluster.mesos, authentication=granted, tls=Tls(certificate=source, key=source, ca=vault.trusted)),
+        mesos=replace(
+            cluster.mesos, authentication=authentication, tls=Tls(certificate=source, key=source, ca=vault.trusted)
+        ),
         zookeeper=zookeeper,
         marathon=cluster.marathon if cluster.moving else _marathon(cluster.marathon, vault),
     )
@@ -66,21 +70,21 @@ def _as_declared(cluster: AnyCluster, source: str) -> AnyCluster:
     They would otherwise be taken for settings of the inventory, which take precedence. A secret from the vault is
     recognised by `source`, its reference to the vault's file.
     """
-    granted, zookeeper = cluster.mesos.authentication, cluster.zookeeper
-    if not (cluster.vault and granted):
+    authentication, zookeeper = cluster.mesos.authentication, cluster.zookeeper
+    if not (cluster.vault and authentication):
         return cluster
 
-    credentials = {name: secret for name, secret in granted.credentials.items() if secret.reference != source}
+    credentials = {name: secret for name, secret in authentication.credentials.items() if secret.reference != source}
     if zookeeper.credentials and zookeeper.credentials.password.reference == source:
         zookeeper = replace(zookeeper, credentials=None, other_logins=())
 
-    generated = {} if cluster.moving else _marathon_flags(cluster.marathon, cluster.vault)
-    flags = {name: value for name, value in cluster.marathon.flags.items() if generated.get(name) != value}
+    generated_flags = {} if cluster.moving else _marathon_flags(cluster.marathon, cluster.vault)
+    flags = {name: value for name, value in cluster.marathon.flags.items() if generated_flags.get(name) != value}
 
     return replace(
         cluster,
         hosts=tuple(replace(host, certificate="", key=None) for host in cluster.hosts),
-        mesos=replace(cluster.mesos, authentication=replace(granted, credentials=credentials)),
+        mesos=replace(cluster.mesos, authentication=replace(authentication, credentials=credentials)),
         zookeeper=zookeeper,
         marathon=replace(cluster.marathon, flags=MappingProxyType(flags)),
     )

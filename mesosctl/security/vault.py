@@ -114,8 +114,12 @@ def for_masters(vault: Vault) -> str:
     It has the passwords and the CAs' certificates, but no private keys and nothing about individual hosts.
     """
     generations = tuple(
-        replace(own, authority=Identity(own.authority.certificate, ""), passwords={**own.passwords, SEED: own.seed})
-        for own in vault.generations
+        replace(
+            generation,
+            authority=Identity(generation.authority.certificate, ""),
+            passwords={**generation.passwords, SEED: generation.seed},
+        )
+        for generation in vault.generations
     )
     return json.dumps(asdict(replace(vault, generations=generations, hosts={}, revoked=(), issued=())), sort_keys=True)
 
@@ -146,7 +150,7 @@ class Needed(NamedTuple):
 
 def needed(cluster: DeclaredCluster, domains: tuple[str, ...]) -> Iterator[Needed]:
     """Yield the certificates that the cluster's hosts need. `domains` are the domain names that the ingress serves."""
-    pages = [urlsplit(f"//{name}").hostname or name for name in cluster.browser_hosts]
+    web_ui_names = [urlsplit(f"//{name}").hostname or name for name in cluster.browser_hosts]
 
     def for_names(host: Host, holder: str, *more: str) -> Needed:
         return Needed(host, holder, tuple(dict.fromkeys((*host.names_in_cluster, *more))))
@@ -156,7 +160,7 @@ def needed(cluster: DeclaredCluster, domains: tuple[str, ...]) -> Iterator[Neede
         if _is_agent_only(cluster, host):
             yield for_names(host, agent_principal(host.name))
         elif host.roles & SERVERS:
-            yield for_names(host, host.name, "localhost", "127.0.0.1", *pages)
+            yield for_names(host, host.name, "localhost", "127.0.0.1", *web_ui_names)
 
     for host in cluster.hosts:
         if Role.INGRESS in host.roles | host.left_out:
@@ -178,8 +182,8 @@ def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: 
     for need in needs.values():
         certified |= _certificates_for(vault, need, now)
 
-    known = dict.fromkeys(name.removeprefix(agent_principal("")) for name in vault.holders)
-    departed = [name for name in known if name not in needs and agent_principal(name) not in needs]
+    known_holders = dict.fromkeys(name.removeprefix(agent_principal("")) for name in vault.holders)
+    departed = [name for name in known_holders if name not in needs and agent_principal(name) not in needs]
     revoked = (*vault.revoked, *(revocation(vault, name) for name in departed))
 
     # If an agent has become a server, file its issued certificates under the host's name. Having both holders would
@@ -202,8 +206,8 @@ def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:
     authority = vault.authorities[0].fingerprint
     issued = {entry.fingerprint: entry for entry in vault.issued}
     for holder in holders.keys() & vault.hosts.keys():
-        own = fingerprint(vault.hosts[holder].identity.certificate)
-        issued.setdefault(own, Issued(holder, own, authority))
+        certificate_fingerprint = fingerprint(vault.hosts[holder].identity.certificate)
+        issued.setdefault(certificate_fingerprint, Issued(holder, certificate_fingerprint, authority))
 
     return replace(
         vault,
@@ -252,12 +256,14 @@ def _certificates_for(vault: Vault, need: Needed, now: datetime) -> dict[str, Ce
     if former and vault.is_recovering and need.holder not in vault.hosts:
         return former
 
-    present = _renewed(vault, need, now)
-    if not present:
+    certified = _renewed(vault, need, now)
+    if not certified:
         return former
-    if need.is_for_server and need.host.has(Role.MARATHON) and not present.keystore:
-        present = replace(present, keystore=certificates.keystore(present.identity, vault.trusted, vault.keystore))
-    return {**former, need.holder: present}
+    if need.is_for_server and need.host.has(Role.MARATHON) and not certified.keystore:
+        certified = replace(
+            certified, keystore=certificates.keystore(certified.identity, vault.trusted, vault.keystore)
+        )
+    return {**former, need.holder: certified}
 
 
 def _renewed(vault: Vault, need: Needed, now: datetime) -> Certified | None:
@@ -265,10 +271,13 @@ def _renewed(vault: Vault, need: Needed, now: datetime) -> Certified | None:
 
     Without the CA's key nothing can be issued, and the result is the current certificate or None.
     """
-    present, signer = vault.hosts.get(need.holder), vault.signer
-    # During a recovery not all hosts may trust the new authority yet.
-    if not signer or need.is_met_by(present, now + RENEWED) or (present and vault.is_recovering):
-        return present
+    current, signer = vault.hosts.get(need.holder), vault.signer
+    if not signer or need.is_met_by(current, now + RENEWED):
+        return current
+
+    # While a CA whose key was lost is being replaced, some hosts may not trust the new CA yet.
+    if current and vault.is_recovering:
+        return current
     return certificates.certified(signer, need.names, now, as_client=need.is_for_server)
 
 
@@ -286,19 +295,19 @@ def advance(cluster: DeclaredCluster) -> Vault:
     """
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
-        present = read(state)
-        if not present:
+        stored = read(state)
+        if not stored:
             raise MesosctlError("the cluster has no passwords yet", fix="run: mesosctl secure")
 
-        (first, *others), newest = present.generations, present.newest
+        (first, *others), newest = stored.generations, stored.newest
         if not others:
-            advanced = with_successor(replace(present, hosts={}), cluster)
+            advanced = with_successor(replace(stored, hosts={}), cluster)
         elif first is not newest:
-            former = (generation for generation in present.generations if generation is not newest)
-            advanced = replace(present, generations=(newest, *former), hosts={}, rotating=True)
+            former = (generation for generation in stored.generations if generation is not newest)
+            advanced = replace(stored, generations=(newest, *former), hosts={}, rotating=True)
         else:
-            retired = (*present.retired, *(authority.fingerprint for authority in present.authorities[1:]))
-            advanced = replace(present, generations=(first,), hosts={}, rotating=True, retired=retired)
+            retired = (*stored.retired, *(authority.fingerprint for authority in stored.authorities[1:]))
+            advanced = replace(stored, generations=(first,), hosts={}, rotating=True, retired=retired)
 
         write(state, advanced)
     return advanced

@@ -50,9 +50,9 @@ def merged(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
     )
 
 
-def are_related(one: Vault, other: Vault) -> bool:
+def are_related(vault: Vault, other: Vault) -> bool:
     """Return whether two vaults have a CA in common, counting retired ones."""
-    return not _lineage(one).isdisjoint(_lineage(other))
+    return not _lineage(vault).isdisjoint(_lineage(other))
 
 
 def is_up_to(vault: Vault, other: Vault) -> bool:
@@ -70,8 +70,13 @@ def _with_keys_of(other: Vault, vault: Vault) -> Vault:
 
     An export from any step of a rotation can thus supply the keys of the CAs that are still valid.
     """
-    keyed = {own.authority.certificate: own for own in (*other.generations, *vault.generations) if own.authority.key}
-    return replace(vault, generations=tuple(keyed.get(own.authority.certificate, own) for own in vault.generations))
+    with_key = {
+        generation.authority.certificate: generation
+        for generation in (*other.generations, *vault.generations)
+        if generation.authority.key
+    }
+    generations = tuple(with_key.get(generation.authority.certificate, generation) for generation in vault.generations)
+    return replace(vault, generations=generations)
 
 
 def _with_hosts_of_both(ours: Vault, theirs: Vault) -> Vault:

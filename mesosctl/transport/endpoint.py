@@ -85,20 +85,20 @@ class Endpoints:
             direct=host.ssh.jump is not None,
         )
 
-    def _chain(self, host: Host, jump: str | None, passed: frozenset[str] = frozenset()) -> SshEndpoint | None:
+    def _chain(self, host: Host, jump: str | None, visited: frozenset[str] = frozenset()) -> SshEndpoint | None:
         """Resolve a comma-separated list of bastions, and return the last one, or None if the list is empty.
 
         The `jump` of each bastion is the one before it. `visited` has the addresses of the bastions that come later on
         the way to the host, so that none is used twice.
         """
         names = [name for part in (jump or "").split(",") if (name := part.strip()) and name.lower() != "none"]
-        passed |= {_address(name) for name in names}
+        visited |= {_address(name) for name in names}
         bastion: SshEndpoint | None = None
         for name in names:
-            bastion = self._bastion(host, name, bastion, passed)
+            bastion = self._bastion(host, name, bastion, visited)
         return bastion
 
-    def _bastion(self, host: Host, name: str, behind: SshEndpoint | None, passed: frozenset[str]) -> SshEndpoint:
+    def _bastion(self, host: Host, name: str, previous: SshEndpoint | None, visited: frozenset[str]) -> SshEndpoint:
         """Return the endpoint of the bastion `name`, written as `[user@]host[:port]`, on the way to `host`.
 
         A bastion that is itself in the inventory uses its own settings. Any other bastion uses the host's user and key,
@@ -107,28 +107,28 @@ class Endpoints:
         user, _, location = name.removeprefix("ssh://").rpartition("@")
         address, port = _split_port(location)
 
-        places = _places(self._cluster)
-        listed = places.get(address) or places.get((address, port or 22))
+        hosts_by_location = _places(self._cluster)
+        inventory_host = hosts_by_location.get(address) or hosts_by_location.get((address, port or 22))
         base = replace(host.ssh, port=22, jump=None, password=None)
-        if listed:
-            port = None if listed.ssh.address and port == listed.ssh.port else port
-            address, base = destination(listed)
+        if inventory_host:
+            port = None if inventory_host.ssh.address and port == inventory_host.ssh.port else port
+            address, base = destination(inventory_host)
         ssh = replace(base, user=user or base.user, port=port or base.port)
 
         configured = self._settings(address, ssh, host.name)
-        if behind is None and base.jump is None and configured.proxy_jump:
+        if previous is None and base.jump is None and configured.proxy_jump:
             # The first bastion of a chain may have bastions of its own. Skip those that are in the chain already: a
             # ProxyJump under `Host *` also applies to the bastions themselves, and would make a loop.
-            others = [hop for hop in configured.proxy_jump.split(",") if _address(hop.strip()) not in passed]
-            behind = self._chain(host, ",".join(others), passed)
+            unvisited_hops = [hop for hop in configured.proxy_jump.split(",") if _address(hop.strip()) not in visited]
+            previous = self._chain(host, ",".join(unvisited_hops), visited)
 
         return self._endpoint(
             host.name,
             ssh,
             configured,
             name=name,
-            host_keys=listed.host_keys if listed else (),
-            jump=behind,
+            host_keys=inventory_host.host_keys if inventory_host else (),
+            jump=previous,
             direct=base.jump is not None,
             bastion=True,
         )

@@ -47,4 +47,4 @@ def flaw(blob: bytes, name: str, authorities: Collection[bytes], revoked: Collec
         (now >= certificate.valid_before, "has expired"),
         (bool(principals) and not matches(name.lower(), principals), f"is for {', '.join(principals)}, not {name}"),
     )
-    return next((text for present, text in flaws if present), "")
+    return next((reason for applies, reason in flaws if applies), "")

@@ -172,14 +172,24 @@ def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
         known = KnownHosts(state.known_hosts)
-        new = [finding for finding in findings if finding.key and not _holds(known, finding)]
-        gone = {known_name(*name): name for finding in new for name in finding.names}
-        old = {entry.line for name in gone.values() for entry in known.entries(*name) if not entry.revoked}
+        new_findings = [finding for finding in findings if finding.key and not _holds(known, finding)]
+        replaced_names = {known_name(*name): name for finding in new_findings for name in finding.names}
+        outdated_line_numbers = {
+            entry.line for name in replaced_names.values() for entry in known.entries(*name) if not entry.revoked
+        }
 
         lines = state.known_hosts.read_text(encoding="utf-8").splitlines() if state.known_hosts.exists() else []
-        kept = [_without(line, gone) if number in old else line for number, line in enumerate(lines, 1)]
-        added = [f"{','.join(known_name(*name) for name in f.names)} {f.key.text}" for f in new if f.key]
-        write_private(state.known_hosts, "".join(f"{line}\n" for line in [*kept, *added] if line))
+        kept_lines = [
+            _without(line, replaced_names) if number in outdated_line_numbers else line
+            for number, line in enumerate(lines, 1)
+        ]
+
+        added_lines: list[str] = []
+        for finding in new_findings:
+            if finding.key:
+                names = ",".join(known_name(*name) for name in finding.names)
+                added_lines.append(f"{names} {finding.key.text}")
+        write_private(state.known_hosts, "".join(f"{line}\n" for line in [*kept_lines, *added_lines] if line))
 
 
 def not_stored(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> list[HostKeyScan]:
@@ -197,8 +207,10 @@ def _holds(known: KnownHosts, finding: HostKeyScan) -> bool:
     return finding.state is State.KNOWN and all(key in known.lookup([name], port) for name, port in finding.names)
 
 
-def _without(line: str, gone: Container[str]) -> str:
+def _without(line: str, removed_names: Container[str]) -> str:
     """Return a known_hosts line without the `removed_names` and without hashed names, or "" if no name is left."""
     names, _, key = line.partition(" ")
-    others = [name for name in names.split(",") if name.lower() not in gone and not name.startswith("|1|")]
-    return f"{','.join(others)} {key}" if others else ""
+    remaining_names = [
+        name for name in names.split(",") if name.lower() not in removed_names and not name.startswith("|1|")
+    ]
+    return f"{','.join(remaining_names)} {key}" if remaining_names else ""

@@ -103,25 +103,27 @@ class TrustedKeys:
         pinned = [key for text in endpoint.host_keys if (key := parse_key(text, INVENTORY)) is not None]
         # The inventory loader also puts the keys that `hosts trust` has stored into `host_keys`. For those, use the
         # entry from the file, so that messages point to the file and not to the inventory.
-        lines = {key.blob: key for key in keys}
-        keys = [lines.get(key.blob, key) for key in pinned] or keys
+        file_keys_by_blob = {key.blob: key for key in keys}
+        keys = [file_keys_by_blob.get(key.blob, key) for key in pinned] or keys
 
-        tables = [self._read(path) for path in dict.fromkeys([*endpoint.known_hosts, *self._defaults])]
+        known_hosts_files = [self._read(path) for path in dict.fromkeys([*endpoint.known_hosts, *self._defaults])]
         places = [(endpoint.host_key_alias, Ssh().port), place] if endpoint.host_key_alias else [place]
         for name, port in places:
-            for table in tables:
-                trusted, refused = _keys(table, name, port)
+            for known_hosts in known_hosts_files:
+                trusted, refused = _keys(known_hosts, name, port)
                 keys = keys or trusted
                 revoked += refused
         if keys:
             return Stored(keys, revoked)
 
-        readable = [table for table in (self._cluster, *tables) if table]
-        authorities = [key for table in readable for key in _parsed(table, table.authorities(*places[0]))]
-        if authorities:  # their keys may be revoked under a name without the port
-            revoked += [
-                key for table in readable for text in table.revoked if (key := parse_key(text, str(table.path)))
-            ]
+        readable_files = [known_hosts for known_hosts in (self._cluster, *known_hosts_files) if known_hosts]
+        authorities = [
+            key for known_hosts in readable_files for key in _parsed(known_hosts, known_hosts.authorities(*places[0]))
+        ]
+        # A CA's key may be revoked under a name without the port, so consider every revoked key in the files.
+        if authorities:
+            for known_hosts in readable_files:
+                revoked += [key for text in known_hosts.revoked if (key := parse_key(text, str(known_hosts.path)))]
         return Stored(keys, revoked, authorities)
 
 

@@ -159,13 +159,13 @@ class HttpServer:
 
         if method != "GET":
             self.close()
-        kept = self._connection is not None
+        is_reusing_connection = self._connection is not None
         try:
             try:
                 return self._ask(method, target, data, headers)
             except (http.client.HTTPException, ConnectionError):
                 self.close()
-                if not kept:
+                if not is_reusing_connection:
                     raise
                 return self._ask(method, target, data, headers)
         except (OSError, http.client.HTTPException) as error:
@@ -338,8 +338,8 @@ def _expiries(connection: ssl.SSLSocket, *, has_own_authorities: bool) -> Iterat
     yield Expiry(HOST, until)
     trusted: list[dict[str, Any]] = connection.context.get_ca_certs()
     signers = (authority for authority in trusted if authority["subject"] == certificate["issuer"])
-    if ends := [int(ssl.cert_time_to_seconds(signer["notAfter"])) for signer in signers]:
-        yield Expiry(AUTHORITY, max(ends))
+    if ca_expiry_times := [int(ssl.cert_time_to_seconds(signer["notAfter"])) for signer in signers]:
+        yield Expiry(AUTHORITY, max(ca_expiry_times))
 
 
 def _has_expired(error: Exception) -> bool:
