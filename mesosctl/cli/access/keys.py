@@ -1,4 +1,8 @@
-"""`mesosctl keys`: the cluster's own SSH keys, the operator's and the nodes'."""
+"""Defines the `mesosctl keys` commands, which manage the SSH keys that mesosctl creates for a cluster.
+
+There are two keys. mesosctl logs in to the hosts with the operator's key, and the masters reach the other hosts with
+the nodes' key. This module only parses arguments and prints results. The work is done in `operations/access/keys.py`.
+"""
 
 from __future__ import annotations
 
@@ -21,10 +25,11 @@ from mesosctl.operations.base import Plan
 from mesosctl.support.text import host_list
 
 NAMES_SHOWN = 60
-"""Characters of host names in a message."""
+"""The most characters that a list of host names may take in a message."""
 needless_yes = click.option(
     "-y", "--yes", is_flag=True, expose_value=False, help="For scripts; nothing is asked anyway."
 )
+"""A --yes that has no effect, for commands that never ask. It lets a script pass --yes to every command."""
 
 
 @click.group()
@@ -68,14 +73,19 @@ def rotate(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
 
 @dataclass
 class KeyRotationView(ReportView[Plan, RotatedKeys]):
+    """Prints the result of `keys rotate`, and how to finish a rotation that has failed on some hosts."""
+
     inventory: Path
 
     def show_advice(self, plan: Plan, outcome: RotatedKeys | None, code: ExitCode) -> None:
+        """If any host has failed, print which keys are in use now, and what the operator must do to finish."""
         report = final_report(plan, outcome)
         if not (outcome and report and report.failed):
             return
+
         failed = host_list(report.failures, NAMES_SHOWN)
         if outcome.adopted:
+            # This failure means that an old key is still in a line that mesosctl does not manage, and will not delete.
             is_only_outside = all(failure.cause == KEY_ACCEPTED for failure in report.failures.values())
             last_step = "delete those lines, and check with" if is_only_outside else "run"
             self.session.warn(

@@ -1,4 +1,9 @@
-"""`mesosctl secure`."""
+"""Defines `mesosctl secure`, which turns on passwords and TLS in a cluster, or rotates its certificates and passwords.
+
+The command does one of three things (`SecureChange`). It turns security on, it rotates with `--rotate`, or it merely
+bootstraps the hosts if the inventory already has `secure: true`. This module only parses arguments and prints results.
+The work is done in `operations/access/secure.py`.
+"""
 
 from __future__ import annotations
 
@@ -29,6 +34,7 @@ from mesosctl.model.report import Report
 from mesosctl.operations.access.secure import Rotated, Secure, SecureChange, SecurePlan, not_rotated
 
 EXPORT = "mesosctl state export FILE, to keep a copy of the new keys"
+"""The next step that is suggested after new keys have been created."""
 
 
 @click.command(short_help="Turn on passwords and TLS, even in a running cluster.")
@@ -68,8 +74,11 @@ def secure(
 
 @dataclass
 class SecureView(ClusterView[SecurePlan, Rotated]):
+    """Prints the plan and the result of `secure`, and decides its exit code and its JSON or YAML document."""
+
     change: SecureChange
     makes_keys: bool
+    """Whether the command creates a new certificate authority and new passwords."""
     dry_run: bool
     needs_operator = True
 
@@ -78,10 +87,12 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
         _announce(self.cluster, self.change, plan)
 
     def show_result(self, plan: SecurePlan, outcome: Rotated | None) -> None:
+        """Print how to continue a paused rotation, or else the result, how to log in, and the next step."""
         if outcome and outcome.is_paused:
             for line in paused_lines(self.cluster, "secure --rotate"):
                 echo(line, wrap=True)
             return
+
         if report := self._report(plan, outcome):
             summary.show(report, self.session.options)
         if self.exit_code(plan, outcome) is ExitCode.OK:
@@ -95,6 +106,9 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
         return ExitCode.CHANGES_PENDING if self.dry_run else ExitCode.OK
 
     def document(self, plan: SecurePlan | None, outcome: Rotated | None) -> Fields:
+        """Return the fields for --output. The report of the hosts is included only if the command has run to its
+        end.
+        """
         fields: Fields = {"new_keys": self.makes_keys, "runs": [], "change": str(self.change)}
         if self.change is SecureChange.ROTATE:
             fields["hosts_to_restart"] = [host.name for host in self.cluster.hosts]
@@ -106,11 +120,15 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
         return fields
 
     def _report(self, plan: SecurePlan, outcome: Rotated | None) -> Report | None:
-        """Return the report that stands for the operation. Only a bootstrap has one: the others take several runs."""
+        """Return the report of what has changed on the hosts, or None.
+
+        Only a plain bootstrap has a single report. Turning security on and rotating take several runs over the hosts.
+        """
         return final_report(plan, outcome) if self.change is SecureChange.BOOTSTRAP else None
 
 
 def _announce(cluster: Cluster, change: SecureChange, plan: SecurePlan) -> None:
+    """Print what the command is going to change, and how often the services will restart."""
     name = cluster.name
     if change is SecureChange.ROTATE:
         echo(f"This will replace the certificate authority, certificates and generated passwords of {name}.", wrap=True)
@@ -124,6 +142,7 @@ def _announce(cluster: Cluster, change: SecureChange, plan: SecurePlan) -> None:
             )
     elif change is SecureChange.TURN_ON:
         echo(f"\n{cluster.path.name}: secure: true", wrap=True)
+
     if plan.is_running:
         echo("Services will restart one at a time, twice (ZooKeeper up to three times).", wrap=True)
         echo("Tasks will keep running.", wrap=True)

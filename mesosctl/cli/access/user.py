@@ -1,4 +1,9 @@
-"""`mesosctl user add`, `remove` and `list`: logins for people and CI jobs."""
+"""Defines `mesosctl user add`, `remove` and `list`, which manage the accounts of people and CI jobs.
+
+An account, which the help calls a "login", is valid for Marathon, the masters and the web UI of a secured cluster. This
+module only parses arguments and prints results. Each command that changes something hands an operation from
+`operations/access/users.py` to the session, together with a "view" that prints its plan and its outcome.
+"""
 
 from __future__ import annotations
 
@@ -34,6 +39,7 @@ from mesosctl.support.text import host_list
 from mesosctl.transport.route import Routes, Way
 
 host_options = run_options_without("limit", "timeout", "step_timeout", "output")
+"""The options for connecting to the hosts, without those that make no sense for these commands."""
 
 
 @click.group(short_help="Add, remove and list the logins of people and CI jobs.")
@@ -80,6 +86,8 @@ def add(
 
 
 class UserView(ClusterView[UserPlan, Outcome]):
+    """The exit code and the JSON or YAML document that `user add` and `user remove` have in common."""
+
     def exit_code(self, plan: UserPlan, outcome: Outcome | None) -> ExitCode:
         report = final_report(plan, outcome)
         return exit_code(report) if report else ExitCode.CHANGES_PENDING
@@ -93,10 +101,14 @@ class UserView(ClusterView[UserPlan, Outcome]):
 
 @dataclass
 class AddUserView(UserView):
+    """Prints the plan and the result of `user add`."""
+
     generated_password: str | None
+    """The password to show to the operator, or None if they have supplied it themselves."""
 
     def show_plan(self, plan: UserPlan, *, dry_run: bool) -> None:
         name = plan.user.name
+        # The plan asks a question only if it replaces an existing user.
         if plan.question:
             echo(f"{name} will get a new password and the level {_rights(plan.user)}. The old one will stop working.")
         elif dry_run:
@@ -141,6 +153,8 @@ def remove(name: str, inventory: Path, dry_run: bool, yes: bool, options: RunOpt
 
 @dataclass
 class RemoveUserView(UserView):
+    """Prints the plan and the result of `user remove`."""
+
     yes: bool
     needs_operator = True
 
@@ -182,9 +196,14 @@ def _marathons(cluster: Cluster) -> list[str]:
 
 
 def _introduce(cluster: Cluster, name: str, password: str | None) -> None:
-    """Print what a machine without inventory and SSH needs, as lines for a shell."""
+    """Print the shell commands with which a new user sets up a machine that has neither the inventory nor SSH access.
+
+    They save the CA's certificate, and set the variables for the user, the password and Marathon's address. `password`
+    is None if it should not be shown.
+    """
     marathons = _marathons(cluster)
     masters, authorities, file = endpoints.masters(cluster), endpoints.authorities(cluster), f"{cluster.name}-ca.pem"
+
     warning = "The password will not be shown again. " if password else ""
     echo(f"{warning}On a laptop or in a CI job:\n")
     echo(f"cat >{file} <<'END'\n{authorities}END")
@@ -193,6 +212,7 @@ def _introduce(cluster: Cluster, name: str, password: str | None) -> None:
     if marathons:
         echo(f"export MESOSCTL_MARATHON={','.join(marathons)}")
         echo("mesosctl app list")
+
     echo(f"\nThe same login opens the pages: {' and '.join(marathons[:1] + masters[:1])}")
     routes = Routes(cluster)
     if any(routes.way(host) is not Way.DIRECT for host in cluster.with_role(Role.MARATHON)):
@@ -204,6 +224,9 @@ def _introduce(cluster: Cluster, name: str, password: str | None) -> None:
 
 
 def _show_failures(report: Report, consequence: str, command: str) -> None:
+    """Print the hosts that a change has not reached, what that means (`consequence`), and the command that finishes
+    it.
+    """
     for name, failure in report.failures.items():
         echo(f"{name}: {failure.cause}: {failure.message}", err=True)
     if report.failures or report.interrupted:

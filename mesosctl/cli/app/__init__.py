@@ -1,6 +1,7 @@
-"""`mesosctl app`: apps on the cluster's Marathon.
+"""Defines the command group `mesosctl app`, for the apps and pods on the cluster's Marathon.
 
-A command's module is imported when the command is called: scripts run `app list` and `app show` in loops.
+The module of each subcommand is imported only when that command is run. Startup time matters, because scripts run `app
+list` and `app show` in loops.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ COMMANDS = {
     "logs": "logs:logs",
     "exec": "exec:exec_",
 }
-"""The `module:attribute` of each command."""
+"""The `module:attribute` in this package that defines each subcommand."""
 ELSEWHERE = {
     **dict.fromkeys(("delete", "remove", "rm", "down"), "destroy"),
     **dict.fromkeys(("create", "deploy", "up"), "apply"),
@@ -37,10 +38,12 @@ ELSEWHERE = {
     "stop": "scale ID 0",
     "undo": "rollback",
 }
-"""What kubectl, Docker and Compose call our commands."""
+"""Commands that users know from kubectl, Docker or Compose, each with our equivalent, which is suggested instead."""
 
 
 class _LazyCommands(Mapping[str, click.Command]):
+    """The subcommands by name. Looking one up imports its module."""
+
     def __getitem__(self, name: str) -> click.Command:
         module, _, attribute = COMMANDS[name].partition(":")
         command: click.Command = getattr(importlib.import_module(f"mesosctl.cli.app.{module}"), attribute)
@@ -54,6 +57,8 @@ class _LazyCommands(Mapping[str, click.Command]):
 
 
 class _AppGroup(click.Group):
+    """A click group that suggests the right subcommand to someone who types that of another tool."""
+
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:

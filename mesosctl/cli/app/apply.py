@@ -1,4 +1,8 @@
-"""`mesosctl app apply`: makes Marathon's apps, pods and groups match files, and rolls back a release that fails."""
+"""Defines `mesosctl app apply`, which makes Marathon's apps, pods, groups and jobs match the user's files.
+
+If the new versions do not work, the change is rolled back. This module only parses arguments and prints the plan and
+the results, in `ApplyView`. The work is done in `operations/apps/apply.py`.
+"""
 
 from __future__ import annotations
 
@@ -67,6 +71,8 @@ def apply(
 
 
 class ApplyView(AppsView[ApplyPlan]):
+    """Prints the plan and the progress of `app apply`. The jobs in the files are passed on to a view of their own."""
+
     def __init__(self, *, quiet: bool) -> None:
         super().__init__(quiet=quiet)
         self._jobs = ApplyJobsView()
@@ -84,6 +90,7 @@ class ApplyView(AppsView[ApplyPlan]):
         super().show_event(event)
 
     def document(self, plan: ApplyPlan | None, outcome: AppsOutcome | None) -> Fields:
+        """Return the fields for --output: those of the apps, plus the jobs and Marathon's findings about them."""
         document = super().document(plan, outcome)
         if plan and plan.jobs:
             document["jobs"] = self._jobs.document(plan.jobs, None)["jobs"]
@@ -91,6 +98,7 @@ class ApplyView(AppsView[ApplyPlan]):
         return document
 
     def show_changes(self, plan: ApplyPlan, *, dry_run: bool) -> None:
+        """Print what happens to each group, app and pod, and mention it if `--prune` has found nothing to destroy."""
         for group in plan.groups:
             echo(f"the group {group.id} {will(dry_run)} {_group_change(group)}", escape=True)
         super().show_changes(plan, dry_run=dry_run)
@@ -98,6 +106,7 @@ class ApplyView(AppsView[ApplyPlan]):
             echo(f"Pruning {', '.join(plan.pruned_groups)}: nothing to destroy", escape=True)
 
     def show_change(self, plan: ApplyPlan, change: SpecChange, *, dry_run: bool) -> bool:
+        """Print what happens to one app or pod, with a diff in a dry run. Always returns True: a line was printed."""
         subject = f"{change.id} {will(dry_run)} be"
         match change.kind:
             case ChangeKind.CREATE:
@@ -110,7 +119,9 @@ class ApplyView(AppsView[ApplyPlan]):
                 echo(f"{subject} scaled: {change.instances_before} → {change.instances_after} instances", escape=True)
             case _:
                 echo(f"{subject} replaced: {', '.join(change.fields)}", escape=True)
+                # The first two lines of the diff are its header.
                 show_diff(change.diff[2:] if dry_run else ())
+
         if change.resumes:
             echo(f"  a rollback has suspended it, and it {will(dry_run)} be resumed", escape=True)
         return True
@@ -123,6 +134,7 @@ class ApplyView(AppsView[ApplyPlan]):
 
 
 def _group_change(group: GroupChange) -> str:
+    """Return the end of the sentence "the group ID will …"."""
     if group.after or group.before:
         return f"depend on {', '.join(group.after) or 'nothing'}"
     return "be created"

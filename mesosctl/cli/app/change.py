@@ -1,4 +1,9 @@
-"""`mesosctl app update`, `scale`, `restart`, `kill` and `wait`: each changes one app or pod, and follows it."""
+"""Defines `mesosctl app update`, `scale`, `restart` and `kill`, which each change one app or pod, and `app wait`.
+
+Each command builds an operation from `operations/apps`, and runs it with a "view" that prints its plan and its
+progress. A view's `show_change` prints what happens to the app. It returns True if the consequences that Marathon
+predicts should be listed below that. `own_app_fields` adds fields to the app's entry in the JSON or YAML output.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""`mesosctl app destroy`."""
+"""Defines `mesosctl app destroy`, which stops apps, pods or whole groups, and deletes their definitions.
+
+This module only parses arguments and prints the plan. The work is done in `operations/apps/destroy.py`.
+"""
 
 from __future__ import annotations
 
@@ -45,6 +48,9 @@ def destroy(
 
 class DestroyView(AppsView[DestroyPlan]):
     def show_changes(self, plan: DestroyPlan, *, dry_run: bool) -> None:
+        """Print each app and pod that is destroyed, with the consequences. If the groups are empty, print these
+        instead.
+        """
         if dry_run or not self.quiet:
             for id in [change.id for change in plan.changes] or plan.groups:
                 echo(f"{id} {will(dry_run)} be destroyed", escape=True)

@@ -1,4 +1,7 @@
-"""`mesosctl app exec`: a command or a shell in an instance."""
+"""Defines `mesosctl app exec`, which runs a command or a shell inside a running instance of an app or pod.
+
+`operations/apps/exec.py` chooses the instance, and `terminal.py` connects the command to this process's streams.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,9 @@ from mesosctl.support.text import printable
 
 class _ExecCommand(click.Command):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Takes the `-it` of docker and kubectl, which would otherwise name the inventory `t`."""
+        """Treat `-it`, which users know from docker and kubectl, as `-t`. click would read it as `-i t`, an
+        inventory.
+        """
         end = args.index("--") if "--" in args else len(args)
         own = ["-t" if word in ("-it", "-ti") else word for word in args[:end]]
         return super().parse_args(ctx, [*own, *args[end:]])
@@ -79,5 +84,6 @@ def exec_(
         return error.code
     except MesosctlError as error:
         if not isinstance(error, UsageError):
-            error.exit_code = ExitCode.NOT_EXECUTED  # 1 to 4 are common among commands
+            # Use 125 for mesosctl's own failures, because its usual codes 1 to 4 could be mistaken for the command's.
+            error.exit_code = ExitCode.NOT_EXECUTED
         raise

@@ -1,4 +1,8 @@
-"""`mesosctl app history`: what has changed, who changed it, and what happened to the instances."""
+"""Defines `mesosctl app history`, which lists the versions of an app or pod and the events of its instances.
+
+It prints two tables: one of who changed what in each version, and one of other events, such as crashes. The data come
+from `inspection/apps/history.py`.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ if TYPE_CHECKING:
 
 
 MOST_DIFFERENCES = 5
-"""Of one version in the table."""
+"""The most lines of changed fields that the table shows for one version."""
 
 
 @click.command(short_help="List an app's versions, who changed what, and its recent crashes.")
@@ -51,11 +55,15 @@ def _show(past: AppPast) -> None:
 
 
 def _version_rows(version: SpecVersion) -> Iterator[tuple[str, ...]]:
+    """Yield the table rows of one version. The first has all columns, and each further one has another changed
+    field.
+    """
     lines = [f"{change.field}: {' → '.join(contrast(change.now, change.wanted))}" for change in version.differences]
     if len(lines) > MOST_DIFFERENCES:
         lines[MOST_DIFFERENCES - 1 :] = [f"and {len(lines) - MOST_DIFFERENCES + 1} more fields"]
     if not lines or version.change == "rolled-back":
         lines.insert(0, version.change.replace("-", " ") or "oldest stored version")
+
     yield version.version, age_of(version.version), version.by or "-", "yes" if version.failed else "-", lines[0]
     for line in lines[1:]:
         yield "", "", "", "", line
@@ -68,7 +76,7 @@ def _event_row(event: EventAnswer) -> tuple[str, ...]:
 
 
 def _document(past: AppPast) -> dict[str, object]:
-    """Values stay out, because they may be secrets."""
+    """Return the JSON or YAML output. It lists the changed fields without their values, which may be secrets."""
     versions = [
         {
             "version": version.version,

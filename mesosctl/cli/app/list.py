@@ -1,4 +1,7 @@
-"""`mesosctl app list`. Its document has the `apps` as Marathon shows them, and the status of the `pods`."""
+"""Defines `mesosctl app list`, which prints a table of the apps and pods, and why any of them is not running properly.
+
+With `--output json` or `yaml`, it prints `apps` as Marathon returns them, and `pods` with Marathon's status of each.
+"""
 
 from __future__ import annotations
 
@@ -32,14 +35,18 @@ def _document(apps: Sequence[ListedApp]) -> dict[str, object]:
 
 
 def _show(apps: Sequence[ListedApp]) -> None:
+    """Print the table of apps, and below it a note for each app that has a problem or is being deployed."""
     if not apps:
         echo("no apps")
         return
+
     apps = sorted(apps, key=lambda app: app.state.id)
     rows = [_HEADING, *map(_row, apps)]
+    # Shorten the last column, the command, so that each row fits on one line.
     used = sum(max(len(row[column]) for row in rows) + 2 for column in range(len(_HEADING) - 1))
     room = max(shutil.get_terminal_size((120, 40)).columns - used, 20)
     table([(*row[:-1], _cut(printable(row[-1]), room)) for row in rows])
+
     if notes := [_note(app) for app in apps if app.state.cause or app.state.progress]:
         echo("\n".join(["", *notes]), escape=True)
 
@@ -52,6 +59,7 @@ def _row(app: ListedApp) -> tuple[str, ...]:
 
 
 def _note(app: ListedApp) -> str:
+    """Return the line that says what is wrong with an app, or else how far its deployment is."""
     state = app.state
     old = f" ({plural(state.outdated, 'old instance')} still running)" if state.outdated else ""
     return f"{state.id}: {state.cause or state.progress}{old}"

@@ -1,4 +1,8 @@
-"""`mesosctl app logs`: the output of an app's instances."""
+"""Defines `mesosctl app logs`, which prints and follows the output of the instances of an app or pod.
+
+`inspection/apps/log_stream.py` reads the lines. This module prints them, with a coloured label for each instance where
+several could be confused.
+"""
 
 from __future__ import annotations
 
@@ -62,6 +66,7 @@ def logs(
     if stream.is_empty and not follow:
         what = f"{id} has no {'such instance' if instance else 'instances'}"
         raise MesosctlError(what, fix=f"see why: {connection.command(f'show {id}')}")
+
     _show(stream.last(lines))
     if follow:
         with suppress(KeyboardInterrupt):
@@ -71,7 +76,10 @@ def logs(
 
 
 def _show(items: Iterable[LogLines | MesosctlError]) -> None:
-    """The second file goes to standard error."""
+    """Print lines of output and any errors in reading them.
+
+    By default two files are read, stdout and stderr. The lines of the second go to our own standard error.
+    """
     for item in items:
         if isinstance(item, MesosctlError):
             echo(f"mesosctl: {item}", escape=True, err=True)
@@ -82,6 +90,9 @@ def _show(items: Iterable[LogLines | MesosctlError]) -> None:
 
 
 def _label(lines: LogLines) -> str:
+    """Return the prefix that identifies a task. It is red for a crashed one, and otherwise has a colour based on its
+    id.
+    """
     source = lines.source
     colour = "red" if source.crashed else COLOURS[sum(source.task.task.encode()) % len(COLOURS)]
     return click.style(printable(f"{source.label} | "), fg=colour)

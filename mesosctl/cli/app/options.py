@@ -1,4 +1,8 @@
-"""The options that the commands which change apps share."""
+"""The click options that the `mesosctl app` commands share, as decorators.
+
+Three decorators build on each other. `waiting_options` is for any command that waits for a deployment,
+`deployment_options` for one that also starts it, and `release_options` for one whose new instances may fail.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +47,11 @@ _wait_option = click.option(
 
 
 def waiting_options(function: Function) -> Function:
-    """Adds --timeout, --quiet and the connection. The command gets `options: WaitOptions`, `quiet` and `connection`."""
+    """Add --timeout, --quiet and the options that select a Marathon.
+
+    The command gets them as `options: WaitOptions`, `quiet` and `connection`. The `WaitOptions` also include the values
+    of the two decorators below.
+    """
 
     @functools.wraps(function)
     def inject(*args: Any, **kwargs: Any) -> Any:
@@ -55,11 +63,13 @@ def waiting_options(function: Function) -> Function:
 
 
 def deployment_options(function: Function) -> Function:
-    """`waiting_options` for a command that changes something. It also gets `dry_run`."""
+    """Add `waiting_options`, --wait/--no-wait and --dry-run. The command also gets `dry_run`."""
     return dry_run_option(_wait_option(waiting_options(function)))
 
 
 def release_options(function: Function) -> Function:
-    """`deployment_options` for a command that starts new instances, which are judged."""
+    """Add `deployment_options`, and --patience and --stable, which decide when new instances have failed or
+    succeeded.
+    """
     decorated: Function = _patience_option(_stable_option(deployment_options(function)))
     return decorated

@@ -1,4 +1,8 @@
-"""`mesosctl app rollback` and `cancel`: the ways back."""
+"""Defines `mesosctl app rollback`, which returns to an earlier version, and `app cancel`, which undoes a deployment.
+
+This module only parses arguments and prints the plan and the result, in a "view" for each command. The work is done in
+`operations/apps/rollback.py`.
+"""
 
 from __future__ import annotations
 
@@ -28,6 +32,7 @@ _EFFECTS_OF_CANCELLING = {
     ChangeKind.CANCEL: "keep the new definition; old instances will run until they exit or are restarted",
     ChangeKind.DESTROY: "be destroyed, because this deployment created it",
 }
+"""For each kind of change, the end of the sentence "APP will …"."""
 
 
 @click.command(short_help="Roll an app back to its previous version.")
@@ -59,10 +64,12 @@ def rollback(
 
 class AppRollbackView(AppsView[AppRollbackPlan]):
     def show_change(self, plan: AppRollbackPlan, change: SpecChange, *, dry_run: bool) -> bool:
+        """Print the version and the diff that the app returns to. Return whether there is a change at all."""
         if not plan.pending:
             echo(f"{change.id} already has the definition of version {plan.version}", escape=True)
             return False
         echo(f"{change.id} {will(dry_run)} be rolled back to version {plan.version}{ago(plan.version)}:", escape=True)
+        # Skip the diff's header. A real run shows only the changed lines, without their context.
         show_diff(line for line in change.diff[2:] if dry_run or line[0] in "+-")
         return True
 
@@ -90,10 +97,13 @@ def cancel(
 
 
 class CancelView(AppsView[CancelPlan]):
+    """Prints the plan and the result of `app cancel`. `suggest` formats an `app` command for a message."""
+
     def __init__(self, *, quiet: bool, suggest: Callable[[str], str]) -> None:
         super().__init__(quiet=quiet)
         self._suggest = suggest
         self._abandoned: str | None = None
+        """The id of the deployment if it is stopped without being undone (`--keep`)."""
 
     def show_plan(self, plan: CancelPlan, *, dry_run: bool) -> None:
         self._abandoned = plan.deployment if plan.keeps else None

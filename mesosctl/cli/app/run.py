@@ -1,4 +1,7 @@
-"""`mesosctl app run`: creates apps, pods and groups, and refuses to change existing ones."""
+"""Defines `mesosctl app run`, which creates apps, pods and groups, and refuses to change existing ones.
+
+This module only parses arguments and prints the plan and the result. The work is done in `operations/apps/run.py`.
+"""
 
 from __future__ import annotations
 
@@ -66,18 +69,26 @@ def run(
 
 
 def _port_hint(cmd: str | None, image: str | None) -> str:
+    """Return the caveat to print below the app's address: it works only if the program listens on the assigned port.
+
+    Returns "" if the command evidently uses that port.
+    """
     if cmd and "PORT" in cmd:
         return ""
     return "if it listens on $PORT0; otherwise pass its port with --port" if image else "if it listens on $PORT0"
 
 
 class RunView(AppsView[ReleasePlan]):
+    """Prints the plan and the result of `app run`."""
+
     def __init__(self, *, quiet: bool, port_hint: str) -> None:
         super().__init__(quiet=quiet)
         self._port_hint = port_hint
 
     def show_change(self, plan: ReleasePlan, change: SpecChange, *, dry_run: bool) -> bool:
-        if plan.of_kind(ChangeKind.UPDATE):  # the refusal shows how they differ
+        """Print whether an app or pod is created or already exists, and return whether a line was printed."""
+        # If anything exists with a different definition, the command is refused, and the refusal shows the differences.
+        if plan.of_kind(ChangeKind.UPDATE):
             return False
         if change.kind is ChangeKind.CREATE:
             echo(f"{change.id} {will(dry_run)} be created", escape=True)

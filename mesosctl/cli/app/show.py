@@ -1,6 +1,6 @@
-"""`mesosctl app show`.
+"""Defines `mesosctl app show`, which prints the state, addresses, problems and definition of one app or pod.
 
-The document that it prints for programs:
+The data come from `inspection/apps/details.py`. With `--output json` or `yaml`, the command prints:
 
 - by default: {"app" or "pod": as Marathon shows it, "queue": its item of the launch queue or null}
 - with `--version VERSION`: {"app" or "pod": the definition}
@@ -31,6 +31,7 @@ COLOURS = {
     "unserved": "red",
     "unsettled": "yellow",
 }
+"""The colour for each status of an app."""
 
 
 @click.command(short_help="Show an app, the addresses of its instances, and why one is waiting.")
@@ -63,9 +64,11 @@ def _document(app: AppDetails) -> dict[str, object]:
 
 
 def _show(app: AppDetails) -> None:
+    """Print an app's status, URLs, volumes, warnings, problems and instances, and finally its definition."""
     state = app.state
     echo(f"{state.id}  {state.status}, {state.summary}", escape=True, colour=COLOURS.get(state.status))
     echo(f"version {state.version}{ago(state.version)}", escape=True)
+
     for line in access_lines(app.access):
         echo(line, escape=True)
     for volume in app.access.volumes:
@@ -74,9 +77,11 @@ def _show(app: AppDetails) -> None:
         echo(line, escape=True, colour="yellow")
     if app.may_run_twice:
         echo(f"warning: {MAY_RUN_TWICE}; {NEVER_TWICE}", escape=True, colour="yellow")
+
     _show_deployments_and_problems(app)
     _show_instances(app)
     _show_replaced_tasks(app)
+
     echo()
     echo(
         yaml_text({name: value for name, value in app.definition.items() if value not in ({}, [], None)}).rstrip(),
@@ -85,6 +90,7 @@ def _show(app: AppDetails) -> None:
 
 
 def _show_deployments_and_problems(app: AppDetails) -> None:
+    """Print the app's deployments in progress, why it is not running properly, and its last failure with its output."""
     state = app.state
     progress = "" if state.progress in ("", state.cause) else f": {state.progress}"
     for id in state.deployments:
@@ -103,6 +109,7 @@ def _show_deployments_and_problems(app: AppDetails) -> None:
 
 
 def _show_instances(app: AppDetails) -> None:
+    """Print the table of the app's instances, except those that have been replaced and are listed separately."""
     replaced = {task.id for task in app.replaced}
     instances = [instance for instance in app.state.instances if instance.task not in replaced]
     if not instances:
@@ -120,6 +127,7 @@ def _show_instances(app: AppDetails) -> None:
 
 
 def _show_replaced_tasks(app: AppDetails) -> None:
+    """Print the tasks that Marathon has replaced because their host is unreachable, but that may still be running."""
     if not app.replaced:
         return
     echo()

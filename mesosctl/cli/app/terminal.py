@@ -1,4 +1,8 @@
-"""Connects this process's standard streams, or its terminal, to a command in a task."""
+"""Connects this process's standard streams, or its terminal, to a command that runs inside a task's container.
+
+`mesosctl app exec` uses this. A "session" (`clients/task_session.py`) is the connection to that remote command. This
+module feeds it with input, changes of the window size and Ctrl-C, and prints its output.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,10 @@ if TYPE_CHECKING:
 _STDIN, _STDOUT, _STDERR = 0, 1, 2
 _CHUNK_BYTES = 2**16
 _HEARTBEAT_SECONDS = 10.0
-"""Keeps firewalls from dropping an idle connection, and shows whether it still works."""
+"""How long input may be idle before a heartbeat is sent.
+
+Heartbeats keep firewalls from dropping the connection, and show whether it still works.
+"""
 
 
 def has_terminal() -> bool:
@@ -29,7 +36,12 @@ def has_terminal() -> bool:
 
 
 def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool) -> int:
-    """Run the command, and return its exit code. Raises MesosctlError, and KeyboardInterrupt for a second Ctrl-C."""
+    """Run the command in the session, relay its input and output until it exits, and return its exit code.
+
+    With `terminal`, the command gets a terminal, and ours is in raw mode meanwhile. A first SIGINT is passed on to the
+    command, and a second one raises KeyboardInterrupt. Raises MesosctlError.
+    """
+    # The handler of SIGWINCH writes to this pipe, to wake up the thread that waits for input.
     resized, report_resize = os.pipe()
     os.set_blocking(report_resize, False)
 
@@ -44,6 +56,7 @@ def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool
     with closing(session), ExitStack() as restore:
 
         def on(number: signal.Signals, handler: Callable[[], object]) -> None:
+            """Handle a signal until the session ends, unless it is being ignored, as SIGHUP is under nohup."""
             if signal.getsignal(number) != signal.SIG_IGN:  # as under nohup
                 restore.callback(signal.signal, number, signal.signal(number, lambda *_: handler()))
 
@@ -52,11 +65,15 @@ def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool
         variables = {"TERM": os.environ.get("TERM") or "xterm"} if terminal else {}
         session.start(command, _size() if terminal else None, variables)
         on(signal.SIGINT, interrupt)
+
         if terminal and os.isatty(_STDIN):
+            # Exit through an exception on these signals, so that the terminal's settings are restored.
             for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT):
                 on(number, partial(sys.exit, 128 + number))
             restore.callback(_restore, termios.tcgetattr(_STDIN))
-            tty.setraw(_STDIN, termios.TCSADRAIN)  # keeps what was typed ahead
+            # TCSADRAIN keeps what the user has already typed.
+            tty.setraw(_STDIN, termios.TCSADRAIN)
+
         threading.Thread(target=session.feed, args=(_inputs(resized, terminal),), daemon=True).start()
         for is_stderr, data in session.output():
             _write(_STDERR if is_stderr else _STDOUT, data)
@@ -64,6 +81,10 @@ def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool
 
 
 def _inputs(resized: int, terminal: bool) -> Iterator[Input]:
+    """Yield what to send to the command: bytes from standard input, a new window size, or None as a heartbeat.
+
+    Empty bytes mean the end of the input. With a terminal, sizes and heartbeats continue after that.
+    """
     sources = [_STDIN, resized]
     while terminal or _STDIN in sources:
         ready, _, _ = select.select(sources, [], [], _HEARTBEAT_SECONDS)
@@ -75,7 +96,8 @@ def _inputs(resized: int, terminal: bool) -> Iterator[Input]:
                 data = os.read(_STDIN, _CHUNK_BYTES)
             except BlockingIOError:
                 continue
-            except OSError:  # closed, or opened only for writing, as by nohup
+            # Standard input is closed, or is open only for writing, as under nohup. Treat that as its end.
+            except OSError:
                 data = b""
             if not data:
                 sources.remove(_STDIN)
@@ -85,6 +107,7 @@ def _inputs(resized: int, terminal: bool) -> Iterator[Input]:
 
 
 def _write(descriptor: int, data: bytes) -> None:
+    """Write all of `data`, waiting if the descriptor is non-blocking and full."""
     while data:
         try:
             data = data[os.write(descriptor, data) :]
@@ -93,6 +116,7 @@ def _write(descriptor: int, data: bytes) -> None:
 
 
 def _size() -> Size:
+    """Return the terminal's (rows, columns), or 24 by 80 if it is unknown."""
     for descriptor in (_STDOUT, _STDIN):
         with suppress(OSError):
             columns, rows = os.get_terminal_size(descriptor)
@@ -102,5 +126,6 @@ def _size() -> Size:
 
 
 def _restore(settings: list[Any]) -> None:
-    with suppress(termios.error):  # the terminal is gone
+    # This fails if the terminal has been closed, and then there is nothing to restore.
+    with suppress(termios.error):
         termios.tcsetattr(_STDIN, termios.TCSADRAIN, settings)
