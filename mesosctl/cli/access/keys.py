@@ -86,11 +86,11 @@ class KeyRotationView(ReportView[Plan, RotatedKeys]):
         failed = host_list(report.failures, NAMES_SHOWN)
         if outcome.adopted:
             # This failure means that an old key is still in a line that mesosctl does not manage, and will not delete.
-            is_only_outside = all(failure.cause == KEY_ACCEPTED for failure in report.failures.values())
-            last_step = "delete those lines, and check with" if is_only_outside else "run"
+            only_unmanaged_lines_remain = all(failure.cause == KEY_ACCEPTED for failure in report.failures.values())
+            last_step = "delete those lines, and check with" if only_unmanaged_lines_remain else "run"
             self.session.warn(
                 f"\nThe new keys are in use. {failed} may still accept old ones too. To finish, {last_step}\n"
-                f"    mesosctl keys {'show' if is_only_outside else 'push'} {self.inventory}"
+                f"    mesosctl keys {'show' if only_unmanaged_lines_remain else 'push'} {self.inventory}"
             )
         else:
             why = "it was interrupted" if report.interrupted else f"{failed} did not accept the new keys"

@@ -112,11 +112,14 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
         fields: Fields = {"new_keys": self.makes_keys, "runs": [], "change": str(self.change)}
         if self.change is SecureChange.ROTATE:
             fields["hosts_to_restart"] = [host.name for host in self.cluster.hosts]
+
         if outcome and outcome.is_paused:
             fields["paused"] = True
-        elif plan and (outcome or self.dry_run or not plan.pending):
-            report = self._report(plan, outcome)
-            fields |= summary.document(report) if report else {}
+        elif plan:
+            has_finished = outcome or self.dry_run or not plan.pending
+            if has_finished:
+                report = self._report(plan, outcome)
+                fields |= summary.document(report) if report else {}
         return fields
 
     def _report(self, plan: SecurePlan, outcome: Rotated | None) -> Report | None:
@@ -132,8 +135,8 @@ def _announce(cluster: Cluster, change: SecureChange, plan: SecurePlan) -> None:
     name = cluster.name
     if change is SecureChange.ROTATE:
         echo(f"This will replace the certificate authority, certificates and generated passwords of {name}.", wrap=True)
-        if kept := not_rotated(cluster):
-            echo(f"These will stay valid; replace them yourself: {', '.join(kept)}", wrap=True)
+        if unrotated := not_rotated(cluster):
+            echo(f"These will stay valid; replace them yourself: {', '.join(unrotated)}", wrap=True)
         echo("Services will restart one at a time, three times. Tasks will keep running.", wrap=True)
         if not cluster.can(Capability.TWO_PASSWORDS):
             echo(

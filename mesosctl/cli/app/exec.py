@@ -25,8 +25,8 @@ class _ExecCommand(click.Command):
         inventory.
         """
         end = args.index("--") if "--" in args else len(args)
-        own = ["-t" if word in ("-it", "-ti") else word for word in args[:end]]
-        return super().parse_args(ctx, [*own, *args[end:]])
+        own_args = ["-t" if word in ("-it", "-ti") else word for word in args[:end]]
+        return super().parse_args(ctx, [*own_args, *args[end:]])
 
 
 @click.command("exec", cls=_ExecCommand, short_help="Run a command or a shell in an instance.")

@@ -43,8 +43,8 @@ def _show(apps: Sequence[ListedApp]) -> None:
     apps = sorted(apps, key=lambda app: app.state.id)
     rows = [_HEADING, *map(_row, apps)]
     # Shorten the last column, the command, so that each row fits on one line.
-    used = sum(max(len(row[column]) for row in rows) + 2 for column in range(len(_HEADING) - 1))
-    room = max(shutil.get_terminal_size((120, 40)).columns - used, 20)
+    other_columns_width = sum(max(len(row[column]) for row in rows) + 2 for column in range(len(_HEADING) - 1))
+    room = max(shutil.get_terminal_size((120, 40)).columns - other_columns_width, 20)
     table([(*row[:-1], _cut(printable(row[-1]), room)) for row in rows])
 
     if notes := [_note(app) for app in apps if app.state.cause or app.state.progress]:

@@ -6,7 +6,7 @@ several could be confused.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
 import click
@@ -59,7 +59,14 @@ def logs(
     """
     if name and stderr:
         raise UsageError("--file and --stderr cannot be combined")
-    names = [name] if name else ["stderr"] if stderr else STREAMS
+
+    if name:
+        names: Sequence[str] = [name]
+    elif stderr:
+        names = ["stderr"]
+    else:
+        names = STREAMS
+
     id = absolute(id)
     with suggesting(connection, id):
         stream = LogStream(connection.logs(agent_user), id, names, instance or "", follows=follow)

@@ -55,8 +55,8 @@ def waiting_options(function: Function) -> Function:
 
     @functools.wraps(function)
     def inject(*args: Any, **kwargs: Any) -> Any:
-        given = {name: kwargs.pop(name) for name in ("wait", "timeout", "patience", "stable") if name in kwargs}
-        return function(*args, options=WaitOptions(**given), **kwargs)
+        wait_values = {name: kwargs.pop(name) for name in ("wait", "timeout", "patience", "stable") if name in kwargs}
+        return function(*args, options=WaitOptions(**wait_values), **kwargs)
 
     decorated: Function = _timeout_option(_quiet_option(connection_options(inject)))
     return decorated

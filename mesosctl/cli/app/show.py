@@ -83,10 +83,8 @@ def _show(app: AppDetails) -> None:
     _show_replaced_tasks(app)
 
     echo()
-    echo(
-        yaml_text({name: value for name, value in app.definition.items() if value not in ({}, [], None)}).rstrip(),
-        escape=True,
-    )
+    non_empty_fields = {name: value for name, value in app.definition.items() if value not in ({}, [], None)}
+    echo(yaml_text(non_empty_fields).rstrip(), escape=True)
 
 
 def _show_deployments_and_problems(app: AppDetails) -> None:
@@ -95,10 +93,14 @@ def _show_deployments_and_problems(app: AppDetails) -> None:
     progress = "" if state.progress in ("", state.cause) else f": {state.progress}"
     for id in state.deployments:
         echo(f"deployment {id}{progress}", escape=True)
-    if state.cause and state.waiting and (state.status == "waiting" or not state.diagnosis):
+
+    # A Marathon that gives no diagnosis reports a cause only for instances that are waiting in its launch queue.
+    cause_is_waiting = state.status == "waiting" or not state.diagnosis
+    if state.cause and state.waiting and cause_is_waiting:
         echo(f"{state.waiting.count} waiting: {state.cause}", escape=True, colour="yellow")
     elif state.cause and state.status != "unserved":  # the warnings already say why an app is unserved
         echo(f"{state.status}: {state.cause}", escape=True, colour=COLOURS.get(state.status))
+
     if state.failure:
         echo(f"last failure: {state.failure}", escape=True, colour="red")
         echo(f"  {state.failure.task}{ago(state.failure.at)}", escape=True)

@@ -42,7 +42,7 @@ def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool
     command, and a second one raises KeyboardInterrupt. Raises MesosctlError.
     """
     # The handler of SIGWINCH writes to this pipe, to wake up the thread that waits for input.
-    resized, report_resize = os.pipe()
+    resize_pipe, report_resize = os.pipe()
     os.set_blocking(report_resize, False)
 
     def resize() -> None:
@@ -57,7 +57,7 @@ def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool
 
         def on(number: signal.Signals, handler: Callable[[], object]) -> None:
             """Handle a signal until the session ends, unless it is being ignored, as SIGHUP is under nohup."""
-            if signal.getsignal(number) != signal.SIG_IGN:  # as under nohup
+            if signal.getsignal(number) != signal.SIG_IGN:
                 restore.callback(signal.signal, number, signal.signal(number, lambda *_: handler()))
 
         if terminal:
@@ -74,22 +74,22 @@ def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool
             # TCSADRAIN keeps what the user has already typed.
             tty.setraw(_STDIN, termios.TCSADRAIN)
 
-        threading.Thread(target=session.feed, args=(_inputs(resized, terminal),), daemon=True).start()
+        threading.Thread(target=session.feed, args=(_inputs(resize_pipe, terminal),), daemon=True).start()
         for is_stderr, data in session.output():
             _write(_STDERR if is_stderr else _STDOUT, data)
     return session.exit_code()
 
 
-def _inputs(resized: int, terminal: bool) -> Iterator[Input]:
+def _inputs(resize_pipe: int, terminal: bool) -> Iterator[Input]:
     """Yield what to send to the command: bytes from standard input, a new window size, or None as a heartbeat.
 
     Empty bytes mean the end of the input. With a terminal, sizes and heartbeats continue after that.
     """
-    sources = [_STDIN, resized]
+    sources = [_STDIN, resize_pipe]
     while terminal or _STDIN in sources:
         ready, _, _ = select.select(sources, [], [], _HEARTBEAT_SECONDS)
-        if resized in ready:
-            os.read(resized, _CHUNK_BYTES)
+        if resize_pipe in ready:
+            os.read(resize_pipe, _CHUNK_BYTES)
             yield _size()
         if _STDIN in ready:
             try:
