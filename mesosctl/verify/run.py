@@ -76,7 +76,6 @@ def run(
         _refuse_tests_of_mesosctl(folder)
 
     # If installed plugins were loaded, testinfra's own plugin would test this machine.
-    # If installed plugins were loaded, testinfra's own plugin would test this machine.
     os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
     # These variables are meant for the user's own test runs, and could deselect checks.
     for name in ("PYTEST_ADDOPTS", "PYTEST_PLUGINS"):
