@@ -1,9 +1,14 @@
-"""Refuses hosts that belong to another cluster than the inventory's, and a control machine that is out of date.
+"""The safety check that all hosts of an inventory belong to the cluster that it describes.
 
-A cluster is identified by the id in its record, not by its name. Hosts that an earlier release has set up have no id.
-But every host names the ZooKeeper servers and masters that it works with, and hosts that name a common server are one
-cluster. Servers change one at a time, so that holds in the middle of a change too. A host that names no server is new,
-or is left to the checks for software that others installed.
+It runs before anything is planned, and returns *refusals*: problems that stop the command. It also refuses a control
+machine (where mesosctl runs) whose secrets are out of date or belong to another cluster. A *server* is a host that runs
+ZooKeeper, a master or Marathon.
+
+A cluster is identified by the id in its *record*, which its servers store, and not by its name. Hosts that an earlier
+release set up have no id. But every host is configured with the addresses of its ZooKeeper servers and masters, so
+hosts that share such a server are taken to be one cluster. That also works in the middle of a change, because servers
+are changed one at a time. A host that is configured with no server is either new, or is left to the checks for software
+that others installed.
 """
 
 from __future__ import annotations
@@ -30,30 +35,37 @@ MOVE = "check the inventory and the addresses in it. To move a host, first remov
 
 @dataclass(slots=True)
 class _Group:
-    """Hosts that are one cluster. Its servers are given by name if the inventory has them, otherwise by address."""
+    """Hosts that form one cluster, because they are configured with common servers."""
 
     servers: set[str]
+    """The servers' names in the inventory, or their addresses if the inventory does not have them."""
     hosts: list[str] = field(default_factory=list)
 
 
 def refusals(
     cluster: Cluster, facts: Mapping[str, Facts], accepted: Accepted | None = None, *, may_shrink: bool = True
 ) -> list[Problem]:
-    """The refusals that are not `accepted`, given the facts of the hosts that were reached. They are of one kind:
-    advice about the name or the secrets would be wrong for a host of another cluster.
+    """Run the identity checks in order, and return the refusals of the first one that has any.
 
-    `may_shrink` is for a run that applies the inventory, which may be left with no host but one server.
+    Later checks are not reported, because their advice about the name or the secrets would be wrong for a host of
+    another cluster. Refusals that the operator has `accepted` do not count. `facts` has the hosts that were reached.
+
+    `may_shrink` is for a run that applies the inventory. Such an inventory may have been reduced to a single server.
     """
     facts = {host.name: facts[host.name] for host in cluster.hosts if host.name in facts}
     names = _names(cluster, facts)
     foreign = _foreign_groups(cluster, facts, names)
     strangers = {host for group in foreign for host in group.hosts}
     members = {name: host_facts for name, host_facts in facts.items() if name not in strangers}
+
     accepted = accepted or Accepted()
-    if "zookeeper-login" in accepted.ids:  # it has always been the way to open a secured cluster
+    # `--accept zookeeper-login` has always been the way to turn off a cluster's security, and must keep working.
+    if "zookeeper-login" in accepted.ids:
         accepted = accepted.waiving(authority.CLUSTER_SECURED)
-    if "agent-identity" in accepted.ids:  # it has always been the way to install a copy of an agent
+    # Likewise, `--accept agent-identity` has always been the way to install a clone of an agent.
+    if "agent-identity" in accepted.ids:
         accepted = accepted.waiving(OTHER_MEMBER)
+
     for kind in (
         (_refuse_group(cluster, group, facts) for group in foreign),
         _other_ids(cluster, members),
@@ -69,16 +81,20 @@ def refusals(
 
 
 def _names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
-    """The inventory's hosts by everything that other hosts may call them."""
+    """Return the inventory's name of a host for each address or alias by which other hosts may know it."""
     names = {address: name for name, host_facts in facts.items() for address in identity.own_addresses(host_facts)}
     return names | {alias: host.name for host in cluster.hosts for alias in host.aliases}
 
 
 def _named_servers(facts: Facts) -> set[str]:
-    """The addresses of the servers that a host works with. An earlier release leaves the record as it is, so the
-    configuration counts too."""
+    """Return the addresses of the servers that a host works with.
+
+    They come from its copy of the record and from its services' configuration, because an earlier release changes the
+    configuration without updating the record.
+    """
     mesos, record = facts.mesos, facts.identity.record
     addresses = set(record.servers if record else ())
+
     if facts.zookeeper.ours:
         addresses |= {peer.address.strip("[]") for peer in facts.zookeeper.peers.values()}
     for service, program in (("mesos-master", mesos.master), ("marathon", mesos.marathon)):
@@ -92,27 +108,33 @@ def _named_servers(facts: Facts) -> set[str]:
 
 
 def _foreign_groups(cluster: Cluster, facts: Mapping[str, Facts], names: Mapping[str, str]) -> list[_Group]:
-    """All clusters among the hosts, except the one that has most of the inventory's servers."""
+    """Group the hosts by the servers that they share, and return the groups that are not the inventory's cluster.
+
+    The inventory's cluster is the group that has most of the inventory's servers.
+    """
     ignored = _outsiders(cluster)
     groups: list[_Group] = []
     for name, host_facts in facts.items():
         addresses = _named_servers(host_facts)
         if not addresses and host_facts.zookeeper.ours:
-            addresses = {name}  # a standalone ZooKeeper names no peers
+            # A standalone ZooKeeper has no peers, so the host is its own server.
+            addresses = {name}
         if servers := {names.get(address, address) for address in addresses - ignored}:
             _add_host(groups, name, servers)
 
     declared = {host.name for host in identity.servers(cluster)}
     listed = [group for group in groups if any(cluster.has_host(server) for server in group.servers)]
     own = max(listed, key=lambda group: (len(group.servers & declared), len(group.hosts)), default=None)
-    # A host that was down while all servers were replaced names none of the present ones, but has their id.
+
+    # A host that was down while all servers were replaced knows none of the current ones. It is not foreign if it has
+    # their cluster id.
     recorded = {copy.id for copy in recall.list_server_records(cluster, facts)}
     others = (group for group in groups if group is not own)
     return [group for group in others if not all(_id_of(facts[name]) in recorded for name in group.hosts)]
 
 
 def _outsiders(cluster: Cluster) -> set[str]:
-    """Addresses that hosts may name without belonging together: lost hosts, and servers that flags point to."""
+    """Return the addresses that hosts may share without being one cluster: lost hosts, and servers set by flags."""
     addresses = set(cluster.lost_hosts)
     for flags in (cluster.mesos.master.flags, cluster.mesos.agent.flags, cluster.marathon.flags):
         addresses.update(addresses_in(flags.get("master", "")), addresses_in(flags.get("zk", "")))
@@ -120,11 +142,12 @@ def _outsiders(cluster: Cluster) -> set[str]:
 
 
 def _add_host(groups: list[_Group], host: str, servers: set[str]) -> None:
-    """Add a host to the group that has one of its servers. If several groups do, they become one."""
+    """Add a host to the group that shares one of its servers, or to a new one. Several matching groups are merged."""
     related = [group for group in groups if group.servers & servers]
     if not related:
         groups.append(_Group(servers, [host]))
         return
+
     first, *others = related
     for other in others:
         first.servers |= other.servers
@@ -135,6 +158,7 @@ def _add_host(groups: list[_Group], host: str, servers: set[str]) -> None:
 
 
 def _refuse_group(cluster: Cluster, group: _Group, facts: Mapping[str, Facts]) -> Problem:
+    """Return the refusal for a group of hosts that belongs to another cluster."""
     record = next(filter(None, (facts[name].identity.record for name in group.hosts)), None)
     addresses = sorted(cluster.host(server).address if cluster.has_host(server) else server for server in group.servers)
     name = f" ({record.name})" if record else ""
@@ -143,12 +167,16 @@ def _refuse_group(cluster: Cluster, group: _Group, facts: Mapping[str, Facts]) -
 
 
 def _id_of(facts: Facts) -> str:
+    """Return the id of the cluster that a host says it belongs to, or "" if it has none."""
     known = facts.record.copy or facts.identity.record
     return known.id if known else ""
 
 
 def _other_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Two clusters may have, or may have had, servers at the same addresses."""
+    """Refuse hosts whose cluster id is not that of this cluster.
+
+    Comparing addresses does not find them all, because two clusters may have had servers at the same addresses.
+    """
     own = cluster.record.id if cluster.record else ""
     if own and (strangers := tuple(name for name, host in facts.items() if _id_of(host) not in ("", own))):
         what = f"belongs to another cluster, whose id is {_id_of(facts[strangers[0]])[:8]} instead of {own[:8]}"
@@ -158,9 +186,14 @@ def _other_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem
 def _other_members(
     cluster: Cluster, facts: Mapping[str, Facts], names: Mapping[str, str], *, may_shrink: bool
 ) -> Iterator[Problem]:
-    """A server always names itself. So an inventory that has nothing else in common with its cluster is another one."""
+    """Refuse a server if the inventory has none of the other hosts that the server works with.
+
+    Grouping by servers misses this case, because a server's configuration always lists the server itself. With
+    `may_shrink`, an inventory of a single host is allowed.
+    """
     if may_shrink and len(cluster.hosts) == 1:
         return
+
     for name, host_facts in facts.items():
         servers = _named_servers(host_facts)
         others = {address for address in (*servers, *host_facts.identity.agents) if names.get(address) != name}
@@ -172,7 +205,10 @@ def _other_members(
 
 
 def _mixed_up(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Swapped forwarded ports, aliases or DNS records lead to the machine of another member."""
+    """Refuse a host whose SSH connection leads to a machine that was installed as another member of the cluster.
+
+    That happens if forwarded ports, SSH aliases or DNS records are swapped.
+    """
     record = cluster.record or next(iter(recall.list_server_records(cluster, facts)), None)
     entries = {member.name: member.address for member in record.members} if record else {}
     names = {entry: name for name, entry in entries.items()}
@@ -192,6 +228,7 @@ def _mixed_up(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]
 
 
 def _other_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Refuse hosts that have recorded another cluster name than the inventory's."""
     recorded = {name: of_host.identity.record.name for name, of_host in facts.items() if of_host.identity.record}
     for other in sorted(set(recorded.values()) - {cluster.name}):
         former = likeliest_folder(other, folders.routes(cluster.hosts), cluster.path)
@@ -201,6 +238,7 @@ def _other_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Probl
         )
         if cluster.origins.is_unnamed:
             fix = f"if these are the right hosts, write `name: {other}` into the inventory"
+
         yield Problem(
             CLUSTER_NAME,
             tuple(host for host, name in recorded.items() if name == other),

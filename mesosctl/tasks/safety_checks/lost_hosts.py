@@ -1,8 +1,9 @@
-"""Refuses an outdated inventory that would lift the block of a lost host.
+"""The safety check that an outdated inventory does not unblock a lost host.
 
-Deleting an address from `lost_hosts` is the documented way to lift its block, so that alone is not refused. An old
-checkout gives itself away by also reverting a change of the members: usually it still lists the lost host. Here it
-does not matter which control machine made that change.
+The cluster blocks the addresses in the inventory's `lost_hosts`. Deleting an address there is the documented way to
+lift its block, so that alone is allowed. The run is refused only if the inventory also reverts a change of the
+cluster's members, as an old checkout does. Usually it then still lists the lost host. It does not matter from which
+control machine that change was made.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ LOST_HOSTS = "lost-hosts"
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Yield a refusal if the inventory would unblock an address that some host blocks, and looks outdated."""
     blocked = {address for host_facts in facts.values() for address in host_facts.record.lost_hosts}
     lifted = sorted(blocked - set(cluster.lost_hosts))
     if not lifted or not (evidence := _why_outdated(cluster, facts, lifted)):
@@ -29,12 +31,13 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _why_outdated(cluster: Cluster, facts: Mapping[str, Facts], lifted: list[str]) -> str:
-    """Return the sign that the inventory is older than the cluster, or "" if there is none."""
+    """Return a phrase that says why the inventory looks older than the cluster, or "" if it does not."""
     record = cluster.record
     if record and (change := next(members.find_undone_changes(cluster, record, facts, machine=""), None)):
         return f"{change}, and it would undo that"
 
-    # A host that has joined again since is no such sign: a host that was down at the time may still block it.
+    # A host that has since rejoined the cluster is no evidence, because a host that was down at that time may still
+    # block it.
     recorded = record.roles if record else {}
     relisted = [host.name for host in cluster.hosts if host.ip in lifted and host.entry not in recorded]
     return f"it still lists {', '.join(relisted)}" if relisted else ""

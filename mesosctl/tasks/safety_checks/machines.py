@@ -1,7 +1,11 @@
-"""Refuses an inventory that takes one machine for two hosts, two machines for one, or a member for a stranger.
+"""Safety checks that each host of the inventory is exactly one machine, under the name that the cluster knows.
 
-A host's mark says which member it was installed as, but a clone has the same mark. Only the running machine can tell
-them apart (`NetworkFacts.machine`), so the member's recorded entry is asked too.
+They refuse one machine that is listed as two hosts, a clone that is listed in place of its running original, and a
+member that would be renamed by accident. A host's *entry* is the address by which the inventory lists it. The cluster's
+record remembers the entry of each member.
+
+A host stores which member it was installed as, but so does its clone. Only the id of the running machine
+(`NetworkFacts.machine`) tells them apart, so the machine at the member's recorded entry is queried too.
 """
 
 from __future__ import annotations
@@ -23,7 +27,11 @@ HOST_RENAMED = "host-renamed"
 
 
 def listed_twice(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Each of the two would take the other's services away."""
+    """Yield a refusal for each host that is the same machine as another host of the inventory.
+
+    Applying the roles of either would remove the services of the other. The advice keeps the one that is already a
+    member.
+    """
     recorded = cluster.record.roles if cluster.record else {}
     members_first = sorted(cluster.hosts, key=lambda host: host.entry not in recorded)
 
@@ -40,7 +48,12 @@ def listed_twice(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Probl
 
 
 def under_other_entries(cluster: Cluster, facts: Mapping[str, Facts], at_former: Mapping[str, Facts]) -> list[Problem]:
-    """`at_former` has the facts of whatever still answers at the members' recorded entries, by entry."""
+    """Return the refusals for members that the inventory now lists under another entry.
+
+    The new entry may lead to a clone while the original still runs, or may rename the member by accident. If there are
+    clones, only they are reported. `former_facts` has the facts of the machines that still answer at the members'
+    recorded entries, by entry.
+    """
     clones: list[Problem] = []
     respelled: dict[str, str] = {}
     for member, host in members.find_successors(cluster, facts):
@@ -52,7 +65,7 @@ def under_other_entries(cluster: Cluster, facts: Mapping[str, Facts], at_former:
 
 
 def line_for(cluster: Cluster, host: Host, name: str) -> str:
-    """How the inventory gives a host another name, and reaches it as it does now."""
+    """Return the text for the inventory that calls a host `name`, and still reaches it in the same way."""
     if not cluster.origins.has_lists:
         return f"{name}: {{address: {host.entry}, …}}"
 
@@ -63,16 +76,19 @@ def line_for(cluster: Cluster, host: Host, name: str) -> str:
 
 
 def _is_clone(facts: Facts, original: Facts | None) -> bool:
+    """Whether two different running machines are both installed as members of the same cluster."""
     if not (original and original.identity.record and facts.identity.record):
-        return False  # the entry may belong to an unrelated machine by now
+        # The recorded entry may lead to an unrelated machine by now.
+        return False
     is_member = original.identity.record.id == facts.identity.record.id
     return is_member and original.network.machine != facts.network.machine
 
 
 def _is_respelled(cluster: Cluster, member: Member, host: Host) -> bool:
-    """Whether a new entry would give the host another certificate and login, although nobody has asked for that.
+    """Whether a new entry would rename a member of a secured cluster, and so change its certificate and credentials.
 
-    A host that is named after its address has to change its name with it. `agents.py` judges what that costs.
+    A host that is named after its IP address is exempt, because its name must change with the address. `agents.py`
+    checks the consequences of that.
     """
     has_new_address = all(map(is_address, (member.name, host.name))) and host.name == host.address
     return bool(cluster.vault) and member.name != host.name and not has_new_address
@@ -89,7 +105,7 @@ def _cloned(member: Member, host: Host) -> Problem:
 
 
 def _renamed(cluster: Cluster, lines: Mapping[str, str]) -> Problem:
-    """`lines` are what to write instead, by host."""
+    """Return one refusal for all renamed hosts. `lines` has, for each host, the text that would keep its old name."""
     where = "in the lists" if cluster.origins.has_lists else "below `hosts`"
     return Problem(
         HOST_RENAMED,

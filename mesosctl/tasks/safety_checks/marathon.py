@@ -1,4 +1,9 @@
-"""Refuses changes of Marathon that its apps would not survive."""
+"""Safety checks that refuse changes to Marathon which would make it lose its apps.
+
+They run before any host is changed, and compare the inventory with `facts`, which is what each reachable host has
+reported, by host name. Each yields *refusals*: problems that stop the command unless the operator overrides them with
+`--accept`.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +29,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _started(facts: Mapping[str, Facts]) -> dict[str, Configured]:
-    """The Marathons that may have apps, by host."""
+    """Return the current configuration of each Marathon that may have run, and so may have apps, by host name."""
     return {
         name: of_host.mesos.marathon
         for name, of_host in facts.items()
@@ -33,13 +38,18 @@ def _started(facts: Mapping[str, Facts]) -> dict[str, Configured]:
 
 
 def _state(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Marathon's apps stay where it keeps its state."""
+    """Refuse to change the ZooKeeper path of Marathon's state, or to keep the state in memory instead.
+
+    The state would not be moved, so Marathon would forget its apps.
+    """
     backend = cluster.marathon.flags.get("internal_store_backend", "zk")
     new = cluster.marathon.zk_path if backend == "zk" else MEMORY
+
     for before in _started(facts).values():
         old = before.zk_path if before.flags.get("internal_store_backend", "zk") == "zk" else MEMORY
         if not cluster.with_role(Role.MARATHON) or old in (new, MEMORY, ""):
             continue
+
         yield Problem(
             "marathon-zk-path",
             (),
@@ -52,6 +62,7 @@ def _state(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _way(kind: str) -> str:
+    """Return the sentence on how to move the state with a backup. It is "" unless the Marathon is mesosctl's own."""
     if kind != tarball.BUNDLED:
         return ""
     return (
@@ -61,11 +72,17 @@ def _way(kind: str) -> str:
 
 
 def _principal(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """A master refuses a known framework that has another principal. Apache's forget it in a run with all hosts."""
+    """Refuse to change the principal with which Marathon has registered at the master.
+
+    A master rejects a known framework that returns with another principal. The change is allowed with Apache Mesos if
+    the run includes all hosts, because its masters then forget the framework. It is also allowed if a secured cluster
+    with mesosctl's own masters gives Marathon its first principal.
+    """
     apache = any(of_host.mesos.master and of_host.mesos.master.runtime == tarball.APACHE for of_host in facts.values())
     before, now = principal.former(cluster, facts), principal.declared(cluster)
     if before is None or (apache and all(host.name in facts for host in cluster.hosts)):
         return
+
     if before or apache or not cluster.secure:
         yield Problem(
             "marathon-principal",
@@ -78,18 +95,24 @@ def _principal(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem
 
 
 def _keep(name: str) -> str:
+    """Return how the inventory keeps the principal `name`, which is "" for no principal."""
     if name:
         return f"set mesos.authentication.marathon or marathon.flags.mesos_authentication_principal to {name}"
     return "leave out mesos.authentication.marathon and marathon.flags.mesos_authentication_principal"
 
 
 def _role(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Volumes stay reserved for the role that they were created with, and Marathon gets offers for one role only."""
+    """Refuse to change Marathon's Mesos role while an agent has, or may have, persistent volumes of the old role.
+
+    Volumes stay reserved for the role that they were created with, and Marathon gets offers for one role only.
+    """
     if not cluster.with_role(Role.MARATHON):
         return
+
     declared = cluster.marathon.flags.get("mesos_role", ANY_ROLE)
     roles = {marathon.flags.get("mesos_role", ANY_ROLE) for marathon in _started(facts).values()}
     unseen = [host.name for host in cluster.with_role(Role.AGENT) if host.name not in facts]
+
     for role in sorted(roles - {declared, ANY_ROLE}):
         holders = [name for name, host_facts in facts.items() if role in host_facts.mesos.volume_roles]
         if holders or unseen:
@@ -108,6 +131,7 @@ def _role(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _removed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Refuse an inventory without any Marathon if one has run, because its tasks would keep running unmanaged."""
     started = _started(facts)
     if started and not cluster.with_role(Role.MARATHON):
         yield Problem(

@@ -1,4 +1,9 @@
-"""Refuses an inventory that would drop a member which is still at work, or revert a colleague's change."""
+"""Safety checks that compare the inventory's hosts with the members in the cluster's record.
+
+The *record* is what the servers (the hosts with ZooKeeper, a master or Marathon) remember about their cluster,
+including who changed its members. These checks refuse an inventory that drops a member which still runs services or
+tasks, reverts a colleague's change, or adds a server that cannot be reached.
+"""
 
 from __future__ import annotations
 
@@ -25,14 +30,24 @@ RECORD_DIVERGED = "record-diverged"
 def refusals(
     cluster: Cluster, facts: Mapping[str, Facts], of_unlisted: Mapping[str, Facts], leaving: Collection[str] = ()
 ) -> Iterator[Problem]:
-    """`of_unlisted` has the facts of the unlisted members that answered. `leaving` are being removed properly."""
+    """Yield refusals for diverged records, for members that the inventory drops, and for changes that it would undo.
+
+    A dropped member is refused only if it may still be in use, or if dropping it reverts someone else's change.
+    `unlisted_facts` has the facts of those dropped members that answered. `leaving` has the names of the members that
+    the current command is removing properly.
+    """
     if not cluster.record or not any(host.identity.record or host.enabled for host in facts.values()):
-        return  # nothing is installed yet, or any more
+        # Nothing is installed yet, or everything has been removed.
+        return
+
     heads = diverged(recall.list_known_records(cluster, facts))
     if heads:
         yield _diverged(heads)
+
     undone = [] if heads else members.find_undone_changes(cluster, cluster.record, facts, cache.machine(cluster))
     by_others = {change.address: change for change in undone if change.name not in leaving}
+
+    # Members that the inventory no longer lists.
     for member in members.find_unlisted(cluster, facts):
         if member.name in leaving:
             continue
@@ -42,6 +57,8 @@ def refusals(
             reasons = ". ".join(filter(None, (work, str(change or ""))))
             is_lost = member.name not in of_unlisted
             yield replace(removed(cluster, member, reasons, is_lost=is_lost), may_be_accepted=may_be_accepted)
+
+    # The remaining changes of other people that this inventory would undo.
     for change in by_others.values():
         has_moved = not change.after and any(member.name == change.name for member in cluster.record.members)
         deed = f"{change.author.user} gave it another entry" if has_moved else str(change)
@@ -51,7 +68,10 @@ def refusals(
 
 
 def unreached_servers(cluster: Cluster, unreachable: Mapping[str, HostFailure]) -> Iterator[Problem]:
-    """The other hosts would be configured for a quorum that counts a new server, whose entry may be mistyped."""
+    """Refuse to add a server that cannot be reached, because its address may be mistyped.
+
+    The other hosts would otherwise be configured for a quorum that counts it.
+    """
     record = cluster.record
     if not (record and record.revision):
         return
@@ -66,16 +86,24 @@ def unreached_servers(cluster: Cluster, unreachable: Mapping[str, HostFailure]) 
 
 
 def removed(cluster: Cluster, member: Member, reason: str, *, is_lost: bool = False) -> Problem:
-    """The refusal for a member that was deleted from the inventory."""
+    """Return the refusal for a member that was simply deleted from the inventory.
+
+    It recommends `mesosctl replace` if the inventory has a new host with the member's roles, and otherwise `mesosctl
+    remove`. `is_lost` says that the member did not answer, and adds advice about `--force`.
+    """
     recorded = cluster.record.roles if cluster.record else {}
     new = [host for host in cluster.hosts if host.entry not in recorded and host.roles >= set(member.roles)]
+
     command = f"mesosctl remove {member.name}"
-    if new and cluster.record and cluster.record.revision:  # before that, every host seems new
+    # Until the record has its first revision, every host looks new.
+    if new and cluster.record and cluster.record.revision:
         successor = "=".join(dict.fromkeys((new[0].name, new[0].entry)))
         command = f"mesosctl replace {member.name} {successor}"
+
     fix = f"if this inventory is out of date, get the current one. To take the host out: {command}"
     if is_lost:
         fix += f". If it is permanently lost: {command} --force"
+
     return Problem(
         SERVER_REMOVED if member.is_server else AGENT_REMOVED,
         (member.name,),
@@ -86,16 +114,22 @@ def removed(cluster: Cluster, member: Member, reason: str, *, is_lost: bool = Fa
 
 
 def _work(member: Member, facts: Facts | None, cluster_id: str) -> tuple[str, bool]:
-    """Why a member cannot simply be forgotten, and whether the operator may decide otherwise."""
+    """Return why a member cannot simply be forgotten ("" if it can), and whether the operator may override that.
+
+    `facts` is None if the member did not answer.
+    """
     if facts is None:
         return ("It cannot be reached, and its servers may still run" if member.is_server else ""), True
     if facts.identity.record and facts.identity.record.id not in ("", cluster_id):
-        return "", True  # it works for another cluster now
-    # A stopped service is still enabled, and would come back with the next reboot.
+        # The machine now belongs to another cluster.
+        return "", True
+
+    # Look at enabled services, not only running ones, because a stopped service comes back with the next reboot.
     services = [part.service for part in COMPONENTS if part.role in SERVER_ROLES and part.service in facts.enabled]
     if services:
         is_stopped = facts.init == "systemd" and facts.running.isdisjoint(services)
         return f"It still has {', '.join(services)}, which could take the lead after it is cut off", is_stopped
+
     if Role.AGENT in member.roles and facts.mesos.tasks:
         return f"These tasks would keep running outside the cluster: {some(facts.mesos.tasks, 'tasks')}", True
     if Role.AGENT in member.roles and facts.mesos.volume_paths:
@@ -104,6 +138,7 @@ def _work(member: Member, facts: Facts | None, cluster_id: str) -> tuple[str, bo
 
 
 def _diverged(heads: Collection[Record]) -> Problem:
+    """Return the refusal for copies of the record that disagree, listing the changes that not all of them have."""
     common = set.intersection(*(set(head.changes) for head in heads))
     sides = (some([str(change) for change in head.changes if change not in common], "changes") for head in heads)
     return Problem(

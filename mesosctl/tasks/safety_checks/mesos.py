@@ -1,11 +1,14 @@
-"""Refuses changes of the masters that would lose or damage their registry.
+"""Safety checks that refuse changes to the Mesos masters which would lose or corrupt their registry.
 
-The bundled runtime keeps it in ZooKeeper, or in a file of its work_dir without ZooKeeper; the number of masters does
-not matter to it. Apache Mesos keeps it in a replicated log in the work_dir of every master: one step changes the quorum
-or the masters, never both, and the quorum by one ("Operational Guide", "Changing the master quorum").
+The registry holds quotas, weights, maintenance schedules, and which agents were drained or are gone. Losing it does not
+stop tasks, because agents register again with a master whose registry is empty.
 
-The registry has quotas, weights, maintenance schedules, and which agents were drained or have gone. Agents register
-again with a master whose registry is empty, so tasks run on.
+mesosctl's own ("bundled") master keeps the registry in ZooKeeper, or in a file in its work_dir if there is no
+ZooKeeper. The number of masters does not matter to it. Apache Mesos keeps the registry in a replicated log in the
+work_dir of every master. There, one step may change either the masters or the quorum, and the quorum only by one
+(Mesos' "Operational Guide", "Changing the master quorum").
+
+`facts` is what each reachable host has reported, by host name.
 """
 
 from __future__ import annotations
@@ -22,6 +25,7 @@ from mesosctl.tasks.mesos.flags import master_flags
 from mesosctl.tasks.safety_checks import runtime
 
 LOST = "quotas, weights, maintenance schedules, and which agents were drained or have gone"
+"""What the registry holds, as the messages put it."""
 LOG = "replicated_log"
 
 
@@ -34,6 +38,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _unread(facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Refuse hosts with a configuration file that cannot be read, because the other checks depend on it."""
     groups: dict[str, list[str]] = {}
     for name, host_facts in facts.items():
         for path in host_facts.mesos.unread:
@@ -49,17 +54,22 @@ def _unread(facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _place(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """The registry must stay in its place."""
+    """Refuse settings with which a master would look for its registry in another place than before.
+
+    Masters with the same old and new location share one refusal.
+    """
     groups: dict[tuple[str, str, str], list[str]] = {}
     for host in cluster.with_role(Role.MASTER):
         host_facts = facts.get(host.name)
         before = host_facts.mesos.master if host_facts else None
         if not host_facts or not before or not before.started:
             continue
+
         old, new = _in_place(before), _declared(cluster, host, before.runtime)
         if old == new or not old or _was_moved(old, new, host_facts):
             continue
         groups.setdefault((old, new, before.runtime), []).append(host.name)
+
     for (old, new, kind), names in groups.items():
         if old.startswith("/") and new.startswith("/"):
             fix = (
@@ -69,6 +79,7 @@ def _place(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
             )
         else:
             fix = f"keep the setting; or note the {LOST}, accept the change, and set them again"
+
         which = "its replicated log" if kind == tarball.APACHE else "the masters' registry"
         yield Problem(
             "mesos-registry",
@@ -81,16 +92,20 @@ def _place(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _in_place(before: Configured) -> str:
-    """The place of a master's registry: a path, or `ZooKeeper at PATH`; "" if it keeps none."""
+    """Return where a master keeps its registry now."""
     return _registry(before.runtime, before.flags, before.zk_path)
 
 
 def _declared(cluster: Cluster, host: Host, kind: str) -> str:
+    """Return where a master would keep its registry with the inventory's settings."""
     zk_path = cluster.mesos.zk_path if cluster.with_role(Role.ZOOKEEPER) else ""
     return _registry(kind, master_flags(cluster, host), zk_path)
 
 
 def _registry(kind: str, flags: Mapping[str, str], zk_path: str) -> str:
+    """Return the location of the registry for a runtime and its flags: a path, `ZooKeeper at PATH`, or "" for
+    memory.
+    """
     if flags.get("registry") == "in_memory":
         return ""
     if kind == tarball.APACHE:
@@ -99,7 +114,9 @@ def _registry(kind: str, flags: Mapping[str, str], zk_path: str) -> str:
 
 
 def _was_moved(old: str, new: str, facts: Facts) -> bool:
-    """Whether there is nothing at the old place, or the operator has copied it to the new one."""
+    """Whether a registry on disk needs no move: the old path has none, or the operator has copied it to the new
+    path.
+    """
     return old.startswith("/") and (old not in facts.mesos.data or new in facts.mesos.data)
 
 
@@ -108,7 +125,7 @@ def _folder(path: str) -> str:
 
 
 def _left_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """A master that is not stopped still has a vote in the replicated log."""
+    """Refuse to drop a master of a replicated log from the inventory. Until it is stopped, it still has a vote."""
     known = {name for host in cluster.hosts for name in host.aliases}
     logs = [host_facts for host_facts in facts.values() if _quorum_of_log(host_facts) is not None]
     gone = sorted({address for host_facts in logs for address in host_facts.mesos.masters} - known)
@@ -125,11 +142,16 @@ def _left_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Probl
 
 
 def _unseen(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """New masters that have a quorum among themselves would start their own log."""
+    """Refuse a run in which new masters could create a second replicated log.
+
+    That can happen if the reachable masters have no log and form a quorum by themselves, while an unreachable master
+    may have the real log. Bundled masters have no such log, and are not affected.
+    """
     masters = [host.name for host in cluster.with_role(Role.MASTER)]
     seen = [name for name in masters if name in facts]
     if len(seen) == len(masters) or len(seen) < cluster.mesos.quorum:
         return
+
     new = all(_quorum_of_log(facts[name]) is None for name in seen)
     kinds = {runtime.declared(cluster, facts[name], "mesos-master", "") for name in seen}
     if new and kinds != {tarball.BUNDLED}:
@@ -145,10 +167,15 @@ def _unseen(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _quorum(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """For masters with a replicated log."""
+    """Refuse changes of the quorum that a replicated log may not survive.
+
+    These are changes from a quorum of one, changes to a quorum of one, and changes of the quorum and the masters in the
+    same step.
+    """
     masters = {host.name for host in cluster.with_role(Role.MASTER)}
     configured = {name: quorum for name, of_host in facts.items() if (quorum := _quorum_of_log(of_host)) is not None}
     new = cluster.mesos.quorum
+
     for old in sorted({quorum for quorum in configured.values() if quorum != new}):
         unseen = {name for name in masters if name not in facts}
         changed = masters - unseen != set(configured)
@@ -167,7 +194,7 @@ def _quorum(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _quorum_of_log(facts: Facts) -> int | None:
-    """The quorum of a master that has a replicated log."""
+    """Return the quorum that a host's master is configured with, or None if the host has no replicated log."""
     master = facts.mesos.master
     if not master or f"{master.flags.get('work_dir', '')}/{LOG}" not in facts.mesos.data:
         return None
@@ -176,6 +203,7 @@ def _quorum_of_log(facts: Facts) -> int | None:
 
 
 def _from_one(cluster: Cluster, before: list[str], count: int) -> Problem:
+    """Return the refusal for growing from a single master, `before[0]`, to `count` masters."""
     log = f"{cluster.mesos.master.work_dir}/{LOG}"
     return Problem(
         "mesos-quorum-from-one",
@@ -202,7 +230,10 @@ def _to_one(stays: list[str], goes: list[str]) -> Problem:
 
 
 def _steps(old: int, new: int, before: list[str], after: list[str]) -> str:
-    """The first two steps of the Operational Guide. Each is an inventory that `mesosctl validate` accepts."""
+    """Return advice on the first two steps from the quorum `old` to `new`, following Mesos' Operational Guide.
+
+    `before` and `after` are the masters' names. Each step is an inventory that `mesosctl validate` accepts.
+    """
     again = ", and so on" if abs(new - old) > 1 else ""
     if new > old:
         most = 2 * (old + 1) - 1
@@ -211,6 +242,7 @@ def _steps(old: int, new: int, before: list[str], after: list[str]) -> str:
             f"first set mesos.quorum: {old + 1} with the masters {', '.join(before)}, bootstrap; then add "
             f"{', '.join(joining) or 'the new masters'}, bootstrap again{again}"
         )
+
     fewest = 2 * (old - 1) - 1
     leaving = sorted(set(before) - set(after))[: max(1, len(before) - fewest)]
     return (

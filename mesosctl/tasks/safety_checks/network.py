@@ -1,4 +1,9 @@
-"""Refuses an address at which the others cannot reach a host, and a bridge of Docker that would cut a host off."""
+"""Safety checks that the hosts of a cluster will be able to reach each other.
+
+They refuse a host whose `address` is not one at which the other hosts can reach it, and a Docker bridge whose network
+would cover addresses that the host needs. A host's `entry` is how the inventory lists it for SSH, which may differ from
+its `address` within the cluster. `mesosctl check` uses the same functions.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +23,10 @@ OTHER_NETWORK = f'set "bip" in {bridge.DAEMON_JSON} to a network that is not in 
 
 
 def wrong_address(cluster: Cluster, host: Host, facts: Facts) -> str:
-    """Why the other hosts could not reach a host at its `address`; "" if they can, or if the host cannot tell."""
+    """Return why the other hosts could not reach a host at its `address`.
+
+    Returns "" if they can, or if the host has not reported its addresses.
+    """
     own = facts.network.addresses
     has = some([interface.ip for interface in facts.network.interfaces if interface.faces_outward], "addresses")
 
@@ -32,7 +40,7 @@ def wrong_address(cluster: Cluster, host: Host, facts: Facts) -> str:
 
 
 def lines_to_write(cluster: Cluster, hosts: Sequence[Host], facts: Mapping[str, Facts]) -> str:
-    """The advice that settles the addresses of these hosts."""
+    """Return advice with `host_settings` lines that give each of these hosts an address, ready for pasting."""
     finder = AddressFinder(cluster, facts)
     lines = []
     for host in hosts:
@@ -46,9 +54,11 @@ def lines_to_write(cluster: Cluster, hosts: Sequence[Host], facts: Mapping[str, 
 def of_addresses(
     cluster: Cluster, facts: Mapping[str, Facts], servers: Mapping[str, Facts] | None = None
 ) -> Iterator[Problem]:
-    """One refusal for all hosts, so that its lines can be pasted together.
+    """Refuse hosts whose address is wrong, or is listed in `lost_hosts`.
 
-    The `servers` outside the run count too, because its hosts would be configured with their addresses.
+    All wrong addresses share one refusal, so that its suggested lines can be pasted together. `servers` has the facts
+    of servers that the run does not change. They are checked too, because the run's hosts would be configured with
+    their addresses.
     """
     facts = {**(servers or {}), **facts}
     reasons = {}
@@ -59,7 +69,8 @@ def of_addresses(
             reasons[host.name] = f"the other hosts cannot reach it at {host.address}"
 
     for host in cluster.hosts:
-        if host.ip in cluster.lost_hosts:  # the inventory refuses only an entry that is listed there
+        # Reading the inventory compares only the hosts' entries with lost_hosts, not their resolved addresses.
+        if host.ip in cluster.lost_hosts:
             what = f"its address {host.ip} is in lost_hosts, so the other hosts would not answer it"
             yield Problem(HOST_ADDRESS, (host.name,), what, "if the lost machine is gone for good, delete it there")
 
@@ -73,10 +84,15 @@ def of_addresses(
 
 
 def of_bridges(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Refuse to start Docker on an agent if its bridge would take a network that the host needs to reach.
+
+    There is no refusal if mesosctl can give the bridge another network itself.
+    """
     for host in cluster.hosts:
         host_facts = facts.get(host.name)
         if not host_facts:
             continue
+
         starts = host.has(Role.AGENT) and cluster.docker.source != "none" and not host_facts.docker_engine.running
         if starts and not bridge.replacement(cluster, host_facts):
             for network, names in bridge.hidden(cluster, host_facts).items():

@@ -1,4 +1,9 @@
-"""Refuses to take a unit, configuration file, directory or port that is neither ours by record nor free."""
+"""The safety check that mesosctl does not take over files, directories or ports that belong to other software.
+
+Each host reports its *occupants*: the systemd units, configuration files, non-empty directories and listening processes
+that are in the way of a service, and that mesosctl has no record of creating. This module turns them into *refusals*,
+problems that stop the command. The operator can override most of them with `--accept ID`.
+"""
 
 from __future__ import annotations
 
@@ -18,14 +23,17 @@ FOREIGN_IDS = {
     "marathon": "mesos-foreign",
     "": "service-foreign",
 }
-"""The id of the refusal by service, and that of all other services."""
+"""The id of the refusal for each service. The key "" stands for all other services."""
 SAME_SUBJECT = {"zookeeper-directory": "zookeeper-foreign"}
-"""Refusals of other checks that concern the same files as one of these."""
+"""Maps the id of another check's refusal to the id here that concerns the same files."""
 
 
 def refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> list[Problem]:
-    """Hosts with the same occupants share a refusal. Nothing is offered for acceptance where one of the `earlier`
-    refusals, which know the program, has ruled that out."""
+    """Return a refusal for each file, directory or port that belongs to another program.
+
+    Hosts with the same refusal are merged. `earlier` has the refusals of checks that know a specific program. If one of
+    those cannot be overridden, the matching refusal here is left out, so that it does not suggest `--accept`.
+    """
     final = {
         (SAME_SUBJECT.get(refusal.id, refusal.id), name)
         for refusal in earlier
@@ -41,6 +49,11 @@ def refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> list[Pro
 
 
 def _of_host(occupants: Sequence[Occupant]) -> Iterator[Problem]:
+    """Yield the refusals for one host's occupants. The caller fills in the host's name.
+
+    A port that an unrelated program uses, and a directory with unrelated files, each get their own refusal. Everything
+    that a service could take over is collected in one refusal for that service.
+    """
     taken_over: dict[str, list[str]] = {}
     for occupant in occupants:
         parts = taken_over.setdefault(occupant.service, [])
@@ -56,6 +69,7 @@ def _of_host(occupants: Sequence[Occupant]) -> Iterator[Problem]:
                     parts.append(f"the content of {occupant.path} ({_names(occupant.data)})")
                 if occupant.others:
                     yield _shared(occupant)
+
     for service, parts in taken_over.items():
         if parts:
             yield Problem(
@@ -79,7 +93,11 @@ def _port_in_use(listener: ForeignListener) -> Problem:
 
 
 def _shared(directory: ForeignDirectory) -> Problem:
-    """Mode and owner of such a directory are never changed, so the service must be able to use it as it is."""
+    """Return the refusal for a directory that has files which its service did not write.
+
+    mesosctl never changes the mode or owner of such a directory. So the refusal can be overridden only if the service
+    can use the directory as it is.
+    """
     is_usable = directory.is_writable or bool(directory.data)
     fix = f"set {directory.key} to a directory of its own, such as {directory.path}/{directory.service}"
     return Problem(
@@ -98,5 +116,6 @@ def _id(service: str) -> str:
 
 
 def _names(names: Sequence[str]) -> str:
+    """Return the first few file names for a message, with unprintable ones quoted."""
     printable = [quoted_if_unprintable(name) for name in names[:SHOWN]]
     return ", ".join(printable) + (" …" if len(names) > SHOWN else "")

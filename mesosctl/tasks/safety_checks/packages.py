@@ -1,4 +1,9 @@
-"""Refuses to remove software that conflicts with packages to be installed, unless the operator accepts it by name."""
+"""The safety check that installing OS packages does not remove other software from a host.
+
+While facts are gathered, each host's package manager simulates the installation. If it would remove conflicting
+packages, the run is refused. The refusal's id lists those packages, so the operator's `--accept` allows removing
+exactly these.
+"""
 
 from __future__ import annotations
 
@@ -11,10 +16,12 @@ from mesosctl.problems import Problem
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Yield a refusal for each set of packages that would be removed, shared by the hosts that it applies to."""
     hosts_by_packages: dict[PackageFacts, list[str]] = {}
     for host in cluster.hosts:
         if host.name in facts and facts[host.name].packages.removed:
             hosts_by_packages.setdefault(replace(facts[host.name].packages, upgraded=()), []).append(host.name)
+
     for packages, names in hosts_by_packages.items():
         yield Problem(
             f"package-removal:{','.join(packages.removed)}",

@@ -1,4 +1,8 @@
-"""Refuses to reset ZooKeeper servers that others still need, even if the inventory no longer has them."""
+"""The safety check that `mesosctl reset` of some hosts leaves the remaining ZooKeeper servers with a quorum.
+
+It counts the servers in each host's zoo.cfg, so a server that the inventory no longer lists still counts as a member of
+the ensemble.
+"""
 
 from __future__ import annotations
 
@@ -11,9 +15,10 @@ from mesosctl.support.text import bracketed, some
 
 
 def refusals(cluster: Cluster, hosts: Collection[Host], facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """The refusals for a reset of these hosts."""
+    """Yield a refusal if resetting `hosts` would leave some ZooKeeper servers running, but not a majority."""
     others = [host for host in cluster.with_role(Role.ZOOKEEPER) if host not in hosts]
     staying = {bracketed(alias): host.name for host in others for alias in (host.entry, host.address)}
+
     for host_facts in facts.values():
         peers = host_facts.zookeeper.peers if host_facts.zookeeper.ours else {}
         left = [staying[peer.address] for peer in peers.values() if peer.address in staying]

@@ -1,4 +1,8 @@
-"""Distinguishes the bundled runtime from Apache Mesos. Neither can read the other's data."""
+"""Works out which implementation of Mesos and Marathon a cluster's hosts will run.
+
+There are two *runtimes*: the one that is bundled with mesosctl, and Apache Mesos. Neither can read the other's data, so
+the safety checks and `mesosctl restore` need to know which one the inventory's `distribution` installs.
+"""
 
 from __future__ import annotations
 
@@ -14,9 +18,10 @@ NAMES = {BUNDLED: "the bundled runtime", APACHE: "Apache Mesos"}
 
 
 def declared(cluster: Cluster, facts: Facts, program: str, present: str) -> str:
-    """The runtime that a program of a host gets: `bundled` or `apache`, or "" if a `preinstalled` one is missing.
+    """Return the runtime that a program on a host will have once the inventory is applied: `bundled` or `apache`.
 
-    `present` is its current runtime.
+    The result is "" if the distribution is `preinstalled` and the program is missing. `present` is the program's
+    current runtime, which stays if the declared tarball is already installed.
     """
     if cluster.mesos_kind is MesosKind.BUNDLED:
         return BUNDLED
@@ -30,7 +35,9 @@ def declared(cluster: Cluster, facts: Facts, program: str, present: str) -> str:
 
 
 def marathon_kind(cluster: Cluster, facts: Mapping[str, Facts]) -> MarathonKind:
-    """Whose Marathon a cluster runs. Every distribution has the bundled one, unless its hosts have another."""
+    """Return which Marathon a cluster runs. It is the bundled one with every distribution, unless a host has
+    another.
+    """
     if cluster.mesos_kind is MesosKind.BUNDLED:
         return MarathonKind.BUNDLED
     found = [facts[host.name].mesos for host in cluster.with_role(Role.MARATHON) if host.name in facts]
@@ -39,6 +46,9 @@ def marathon_kind(cluster: Cluster, facts: Mapping[str, Facts]) -> MarathonKind:
 
 
 def reads_registry_in_zookeeper(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Whether the masters can use the state of bundled ones. A tarball or a package may hold the bundled programs."""
+    """Whether the masters can read the registry that bundled masters keep in ZooKeeper.
+
+    The installed masters are considered too, because a tarball or an OS package may contain the bundled programs.
+    """
     masters = filter(None, (host_facts.mesos.master for host_facts in facts.values()))
     return cluster.can(Capability.REGISTRY_IN_ZOOKEEPER) or any(master.runtime == BUNDLED for master in masters)

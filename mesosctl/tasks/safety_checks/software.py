@@ -1,4 +1,9 @@
-"""Refuses hosts for which no software is available."""
+"""Safety checks that each host can get and run the software that the inventory declares for it.
+
+They cover ZooKeeper's package, the Python and kernel that mesosctl's own ("bundled") Mesos needs, preinstalled
+programs, and Maven's settings. They run before any host is changed. `facts` is what each reachable host has reported,
+by host name.
+"""
 
 from __future__ import annotations
 
@@ -14,16 +19,21 @@ from mesosctl.tasks.zookeeper import package
 
 SERVICES = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent", Role.MARATHON: "marathon"}
 OLDEST_KERNEL = 4, 12
-"""For the bundled agent, which reads /proc/thread-self (Linux 3.17) and /proc/PID/ns/pid_for_children (4.12)."""
+"""The oldest Linux for the bundled agent, which reads /proc/thread-self (3.17) and /proc/PID/ns/pid_for_children
+(4.12).
+"""
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Yield refusals for missing programs, old kernels, a ZooKeeper that would be replaced, and a missing Python."""
     yield from _without_program(cluster, facts)
     yield from _old_kernels(cluster, facts)
+
     for host in cluster.hosts:
         system = facts.get(host.name)
         if not system:
             continue
+
         if host.has(Role.ZOOKEEPER) and _pinned_replaces_server(cluster, system):
             yield Problem(
                 "zookeeper-package",
@@ -33,6 +43,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 "set zookeeper.tarball to the release that it runs, with location and sha256",
                 may_be_accepted=True,
             )
+
         if runs_bundled(cluster, host, system) and not python_of(system):
             yield Problem(
                 "mesos-python",
@@ -44,6 +55,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def maven_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Refuse a Maven settings file into which the proxy cannot be merged."""
     for name, system in facts.items():
         for path, reason in maven.unmergeable(cluster, system).items():
             yield Problem(
@@ -55,17 +67,25 @@ def maven_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Pro
 
 
 def _pinned_replaces_server(cluster: Cluster, facts: Facts) -> bool:
-    """Whether a server that mesosctl did not install would get a version that nobody has chosen."""
+    """Whether mesosctl's default ZooKeeper release would replace a server of another version that it did not install.
+
+    That release is used if the host has no ZooKeeper package and the inventory sets no tarball, so nobody has chosen
+    its version.
+    """
     is_pinned = not cluster.zookeeper.tarball and package.release(cluster, facts) is not None
     is_foreign = facts.zookeeper.config != "absent" and not facts.zookeeper.ours
     return is_pinned and is_foreign and facts.zookeeper.version != package.PINNED_VERSION
 
 
 def _old_kernels(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """It may be accepted, because vendors port features back to older kernels."""
+    """Refuse a kernel that is too old for the bundled agent.
+
+    The operator may override this, because vendors backport features to older kernels.
+    """
     for host in cluster.with_role(Role.AGENT):
         if host.name not in facts or not runs_bundled(cluster, host, facts[host.name]):
             continue
+
         kernel = facts[host.name].kernel
         if (match := re.match(r"(\d+)\.(\d+)", kernel)) and (int(match[1]), int(match[2])) < OLDEST_KERNEL:
             yield Problem(
@@ -80,9 +100,13 @@ def _old_kernels(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Probl
 
 
 def _without_program(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """A running server would be stopped, and the service that replaces it could not start."""
+    """Refuse to take over a running, preinstalled program if its file is not where the inventory says.
+
+    The running process would be stopped, and the service that replaces it could not start.
+    """
     if cluster.distribution != "preinstalled":
         return
+
     for role, service in SERVICES.items():
         hosts = {host.name: facts[host.name].mesos for host in cluster.with_role(role) if host.name in facts}
         missing = [
@@ -90,6 +114,7 @@ def _without_program(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[P
         ]
         if not missing:
             continue
+
         if role is Role.MARATHON:
             path, key = f"{cluster.marathon.home}/bin/start", "marathon.home"
         else:

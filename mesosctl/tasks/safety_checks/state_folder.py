@@ -1,7 +1,10 @@
-"""Keeps two clusters from sharing a folder on the control machine, and with it their secrets.
+"""Safety checks that two clusters do not share their secrets by way of the same state folder.
 
-A command moves a cluster out of a namesake's folder before it comes here, unless the hosts that could tell are down. A
-playbook moves none.
+The machine that runs mesosctl keeps each cluster's passwords and keys in a state folder, which is named after the
+cluster. A second cluster with the same name, such as one from a copied inventory, would get the first one's secrets.
+
+A mesosctl command normally gives such a cluster its own folder before this check runs. It cannot if the hosts that
+would show the difference are down, and an Ansible playbook never does.
 """
 
 from __future__ import annotations
@@ -22,9 +25,14 @@ SHARED_SECRETS = "shared-secrets"
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Refuse to use a state folder that belongs to a cluster with other servers.
+
+    The exception is a rebuilt cluster, whose hosts are all new and whose secrets were imported for this inventory.
+    """
     others = folder.other_servers(cluster, facts) if facts else set()
     if not others:
         return
+
     what = (
         f"{cluster.name} is the name of a cluster with other servers ({some(sorted(others), 'servers')}), whose "
         "passwords and keys these hosts would get"
@@ -35,15 +43,20 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
             "hosts replace all of those, first run `mesosctl state import FILE` with a backup or an export"
         )
         yield Problem(COPIED_INVENTORY, (), what, fix)
-    elif ClusterState(cluster.state_dir).inventories.exists():  # the import may have been meant for those servers
+    # Inventories are already registered for this folder, so the import may have been meant for their servers.
+    elif ClusterState(cluster.state_dir).inventories.exists():
         fix = "for a separate cluster, choose another `name`. If these hosts replace all of those, it is the same one"
         yield Problem(COPIED_INVENTORY, (), what, fix, may_be_accepted=True)
 
 
 def twins(cluster: Cluster) -> Iterator[Problem]:
-    """Warns of other clusters on this machine that have the same secrets, as earlier releases gave to namesakes."""
+    """Yield a warning for each other cluster on this machine that has the same secrets.
+
+    Earlier releases gave the same secrets to clusters with the same name.
+    """
     state = ClusterState(cluster.state_dir)
     record = cluster.record or read_cached(state)
+
     for path in sorted(state.folder.parent.glob(f"*/{state.record.name}")):
         theirs = ClusterState(path.parent)
         shared = dict(_shared(state, theirs)) if theirs != state else {}
@@ -55,7 +68,7 @@ def twins(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _shared(one: ClusterState, other: ClusterState) -> Iterator[tuple[str, str]]:
-    """The secrets that are in both folders, each with the command that replaces it."""
+    """Yield a description of each kind of secret that both folders have, with the command that replaces it."""
     if (authorities := lines_of(one.authorities)) and authorities == lines_of(other.authorities):
         yield "the same certificate authority and passwords", "`mesosctl secure --rotate`"
     if {*map(key_of, lines_of(one.node_public))} & {*map(key_of, lines_of(other.node_public))}:

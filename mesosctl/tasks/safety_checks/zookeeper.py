@@ -1,4 +1,10 @@
-"""Refuses changes that could lose the data of a ZooKeeper server, or affect one that belongs to somebody else."""
+"""Safety checks that protect the data of each ZooKeeper server, including a server that mesosctl did not install.
+
+They run before any host is changed, and compare the inventory with `facts`, which is what each reachable host has
+reported, by host name. Each yields *refusals*, problems that stop the command. They cover foreign servers, unreadable
+or incomplete data, moves to another directory, and changes of server ids and ports. `zookeeper_members.py` checks
+changes of the ensemble's members.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +19,7 @@ from mesosctl.tasks.zookeeper import place as zookeeper_place
 from mesosctl.tasks.zookeeper.members import ensembles
 
 SPARE_MB = 64
-"""Free space that must remain where data are moved to."""
+"""The space that must remain free on the file system to which data is moved."""
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
@@ -28,7 +34,11 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _foreign(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
-    """What `ownership` cannot know: that a server cannot be taken over, or that its data would be moved."""
+    """Refuse a ZooKeeper that mesosctl did not install, if it runs in the way of ours or its data would be moved.
+
+    This adds what the general check in `ownership.py` cannot know. A running server is allowed if mesosctl's service
+    can take its place.
+    """
     server = facts.zookeeper
     for process in server.processes:
         is_managed = process.config == f"{CONF}/zoo.cfg" and (server.ours or process.unit == "zookeeper.service")
@@ -42,6 +52,8 @@ def _foreign(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
                 "zookeeper.data_dir and zookeeper.user to its values",
             )
             return
+
+    # `present` is not None only if the server has data that would have to move.
     if not server.ours and zookeeper_place.present(cluster, facts) is not None:
         yield Problem(
             "zookeeper-foreign",
@@ -53,14 +65,17 @@ def _foreign(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
 
 
 def _in_place(cluster: Cluster, facts: Facts, process: ZooKeeperProcess) -> bool:
-    """Whether the service can replace a running server: same data, port and user."""
+    """Whether mesosctl's service can replace a running server: it has the same data and port, and nothing must move."""
     zookeeper = cluster.zookeeper
     same = (process.data_dir, process.port) == (zookeeper.data_dir, str(zookeeper.client_port))
     return same and zookeeper_place.present(cluster, facts) is None
 
 
 def _collides(cluster: Cluster, process: ZooKeeperProcess) -> bool:
-    """Whether bootstrap would change a foreign server, or could not start its own next to it."""
+    """Whether bootstrap would change a foreign server, or could not start its own next to it.
+
+    A port or data directory that could not be determined ("") counts as a collision.
+    """
     zookeeper = cluster.zookeeper
     ports = {str(port) for port in (zookeeper.client_port, zookeeper.peer_port, zookeeper.election_port)}
     return (
@@ -72,17 +87,18 @@ def _collides(cluster: Cluster, process: ZooKeeperProcess) -> bool:
 
 
 def _declared(cluster: Cluster) -> list[str]:
-    """The directories that the inventory names for data."""
+    """Return the inventory's data directory, and its log directory if that is another one."""
     zookeeper = cluster.zookeeper
     return list(dict.fromkeys((zookeeper.data_dir, zookeeper.data_log_dir or zookeeper.data_dir)))
 
 
 def _key(cluster: Cluster, path: str) -> str:
+    """Return the key of the inventory that declares the directory `path`."""
     return "zookeeper.data_dir" if path == cluster.zookeeper.data_dir else "zookeeper.data_log_dir"
 
 
 def _unread(host: Host, server: ZooKeeperFacts) -> Iterator[Problem]:
-    """Refuses if it is unknown whether there are data to lose."""
+    """Refuse an unreadable zoo.cfg or data directory, because it is then unknown whether there is data to lose."""
     if server.config == "unreadable":
         yield Problem(
             "zookeeper-unknown",
@@ -90,6 +106,7 @@ def _unread(host: Host, server: ZooKeeperFacts) -> Iterator[Problem]:
             f"{CONF}/zoo.cfg cannot be read, or names no absolute path for data, so this run might lose data",
             "repair that file; or remove it, if no ZooKeeper ever ran here",
         )
+
     for directory in server.directories.values():
         if directory.unread:
             yield Problem(
@@ -101,7 +118,10 @@ def _unread(host: Host, server: ZooKeeperFacts) -> Iterator[Problem]:
 
 
 def _without_log(host: Host, server: ZooKeeperFacts) -> Iterator[Problem]:
-    """A stopped server with snapshots only: its log may be on another disk that is not mounted."""
+    """Refuse to start a stopped server that has snapshots, but nothing in its separate log directory.
+
+    The log may be on a disk that is not mounted, and the server would start without its latest changes.
+    """
     data, log = server.directory(server.data_dir), server.directory(server.log_dir)
     if (
         server.started
@@ -121,18 +141,26 @@ def _without_log(host: Host, server: ZooKeeperFacts) -> Iterator[Problem]:
 
 
 def _place(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
-    """Data are moved to another directory only if it is empty and has enough space."""
+    """Refuse to move a server's data to a directory that has another ZooKeeper's data, or too little space.
+
+    The transaction log ("log") and all other data ("rest") move separately, and are checked in turn.
+    """
     server = facts.zookeeper
     if zookeeper_place.present(cluster, facts) is None:
         return
+
     zookeeper = cluster.zookeeper
     for kind, old, new in (
         ("rest", server.data_dir, zookeeper.data_dir),
         ("log", server.log_dir, zookeeper.data_log_dir or zookeeper.data_dir),
     ):
         source, target = server.directory(old), server.directory(new)
+        # Nothing moves if both paths lead to the same directory.
         if old == new or (source.identity and source.identity == target.identity):
             continue
+
+        # Data at the target is this server's own if an interrupted move has put it there, or if it is the other kind of
+        # data in a directory that the server already uses.
         copied = (new, kind) in server.moved or server.moved.get((old, kind)) == new
         own = new in (server.data_dir, server.log_dir)
         taken = (target.logs and (kind == "log" or not own)) or (target.snapshots and (kind == "rest" or not own))
@@ -144,6 +172,7 @@ def _place(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
                 f"choose an empty directory ({_key(cluster, new)}), or move away the contents of {new}",
             )
             return
+
         if source.mount != target.mount and target.free_mb < server.size_mb + SPARE_MB:
             yield Problem(
                 "zookeeper-space",
@@ -156,12 +185,13 @@ def _place(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
 
 
 def _own_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse a change of a server's id: it would forget its votes, and could take part twice."""
+    """Refuse to change a server's id. The server would forget its votes, and could vote twice."""
     configured = ensembles(cluster, facts)
     for host in cluster.with_role(Role.ZOOKEEPER):
         if host.name in facts:
             yield from _check_myid(cluster, host, facts[host.name], configured)
 
+    # For a host without a known `myid`, compare the inventory with the id that the servers' zoo.cfg gives its address.
     ids = {bracketed(alias): host for host in cluster.with_role(Role.ZOOKEEPER) for alias in (host.entry, host.address)}
     told: set[str] = set()
     for ensemble in configured:
@@ -171,6 +201,7 @@ def _own_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 continue
             if _myid(cluster, facts.get(host_now.name)):
                 continue
+
             told.add(host_now.name)
             yield Problem(
                 "zookeeper-id",
@@ -195,7 +226,7 @@ def _check_myid(
 
     if len(listed) == 1 and int(present) not in listed:
         [expected] = listed
-        # An inventory with lists declares no ids. It adopts any id from the file that no other server has.
+        # An inventory that lists hosts by role declares no ids. It adopts the id in `myid` if no server has it yet.
         is_adopted = cluster.origins.has_lists and not any(int(present) in ensemble for ensemble in configured)
         if expected == host.zookeeper_id or is_adopted:
             yield Problem(
@@ -222,7 +253,7 @@ def _check_myid(
 
 
 def _myid(cluster: Cluster, facts: Facts | None) -> str:
-    """The id of the present server, or the one in the directory where a new one would start."""
+    """Return the content of `myid` in a host's current data directory, or else in the declared one; "" if unknown."""
     if facts is None:
         return ""
     server = facts.zookeeper
@@ -230,11 +261,15 @@ def _myid(cluster: Cluster, facts: Facts | None) -> str:
 
 
 def _ports(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Servers that restart one at a time with new peer ports cannot find each other."""
+    """Refuse to change the peer or election port of a running ensemble.
+
+    The servers restart one at a time, and would not find each other while their ports differ.
+    """
     zookeeper = cluster.zookeeper
     new = (zookeeper.peer_port, zookeeper.election_port)
     members = {host.zookeeper_id for host in cluster.with_role(Role.ZOOKEEPER)}
     serving = [of_host.zookeeper for of_host in facts.values() if of_host.zookeeper.serves]
+
     for server in serving:
         old = {peer[1:] for number, peer in server.peers.items() if number in members}
         if len(server.peers) > 1 and old - {new}:

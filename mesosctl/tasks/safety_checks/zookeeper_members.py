@@ -1,6 +1,11 @@
-"""Refuses changes of ZooKeeper's members that could lose the latest data, or the quorum.
+"""Safety checks for changes of the ZooKeeper ensemble's members, which could lose committed data or the quorum.
 
-Missing information counts against the run: a server that does not answer does not serve.
+The main danger is that servers without the latest data form a majority and elect a leader, which then erases that data
+on the others.
+
+The checks run before any host is changed, and yield *refusals*, problems that stop the command. `facts` is what each
+reachable host has reported, by host name. Where information is missing, they assume the worst: a server that does not
+answer counts as not serving.
 """
 
 from __future__ import annotations
@@ -25,13 +30,21 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Refuse a change of members after which a leader could be elected that lacks the latest commits.
+
+    Each ensemble that the servers run with, or are configured for, is compared with the inventory's. Every majority of
+    the old one must overlap every majority of the new one. Members that have lost their data may rejoin only if they
+    are a minority, and all other reachable members are in the quorum.
+    """
     members = {host.zookeeper_id or 0: host for host in cluster.with_role(Role.ZOOKEEPER)}
     if not any(server_data(cluster, host_facts).commits for host_facts in facts.values()):
         yield from _nothing_found(cluster, facts)
         return
+
     if alone := list(_standalone(cluster, facts)):
         yield from alone
         return
+
     yield from _unfinished(cluster, facts)
     for ensemble in [*unread(cluster, facts), *ensembles(cluster, facts)]:
         old, new = set(ensemble), set(members)
@@ -45,6 +58,7 @@ def _members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 "that by itself if it reaches the hosts that leave: keep them in the inventory until then",
             )
             return
+
         stay = [members[number] for number in old & new]
         lost = [host for host in stay if host.name in facts and not is_set_up(cluster, facts[host.name])]
         all_serve = all(
@@ -58,7 +72,9 @@ def _members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _without_data(cluster: Cluster, facts: Mapping[str, Facts], lost: Sequence[str]) -> Problem:
-    """Empty servers may join only an ensemble that has a leader."""
+    """Return the refusal for the servers in `lost`, whose data is gone. They may join only an ensemble with a
+    leader.
+    """
     if servers := minority.find(cluster, facts):
         return servers.problem(cluster)
 
@@ -74,12 +90,16 @@ def _without_data(cluster: Cluster, facts: Mapping[str, Facts], lost: Sequence[s
 
 
 def _unfinished(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """After an interrupted change, the servers that left are not known any more, and may have the last commits. So
-    does the leader, whoever the other members were."""
+    """Refuse to remove a server while an earlier, interrupted change of members has not reached all servers.
+
+    It is then no longer known which servers left in that change, and they may have the last commits. The removal is
+    safe if one of the staying servers leads, because a leader has all commits, whoever the other members were.
+    """
     stay = cluster.with_role(Role.ZOOKEEPER)
     new = {host.zookeeper_id or 0 for host in stay}
     if any(host.name in facts and facts[host.name].zookeeper.mode in ("leader", "standalone") for host in stay):
         return
+
     for old in unread(cluster, facts):
         if old - new:
             yield Problem(
@@ -94,7 +114,11 @@ def _unfinished(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Proble
 
 
 def _nothing_found(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """No server has data that clients wrote: a first bootstrap, perhaps interrupted, unless there were data."""
+    """Check a run in which no reachable server has data that clients wrote.
+
+    That is normal for a first bootstrap, even an interrupted one. It is refused if servers had data before, or if an
+    unreachable server may have data and the empty ones form a majority.
+    """
     members = cluster.with_role(Role.ZOOKEEPER)
     for directory, names in emptied(cluster, facts).items():
         yield Problem(
@@ -105,6 +129,7 @@ def _nothing_found(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Pro
             f"if a disk is not mounted, mount it. If the data are lost, {RESTORE}",
             may_be_accepted=True,
         )
+
     unseen = [host.name for host in members if host.name not in facts]
     if unseen and len(members) - len(unseen) > len(members) // 2:
         yield Problem(
@@ -118,7 +143,11 @@ def _nothing_found(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Pro
 
 
 def after_reset(cluster: Cluster, facts: Mapping[str, Facts], selected: Collection[str]) -> Iterator[Problem]:
-    """Data that a reset has kept name no members. If only few servers have them, the others must not start together."""
+    """Refuse to install a majority of empty servers next to servers whose data `mesosctl reset` has kept.
+
+    A reset removes zoo.cfg, so the other checks see no ensemble for that data. The empty servers could elect a leader
+    that erases it. `selected` has the names of the hosts that the run installs.
+    """
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     kept = [name for name in servers if name in facts and server_data(cluster, facts[name]).commits]
     if not kept or any(facts[name].zookeeper.config != "absent" for name in kept):
@@ -139,11 +168,14 @@ def after_reset(cluster: Cluster, facts: Mapping[str, Facts], selected: Collecti
 
 
 def before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
-    """What speaks against a mere start of ZooKeeper: most or all of its servers have lost their data. Servers that
-    were not asked may have them."""
+    """Return refusals for merely starting ZooKeeper if most or all of its servers have lost their data.
+
+    Nothing is refused unless all servers were reached, because the others may have the data.
+    """
     names = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     if set(names) - facts.keys():
         return []
+
     if not any(server_data(cluster, facts[name]).commits for name in names):
         return list(_nothing_found(cluster, facts))
     servers = minority.find(cluster, facts)
@@ -151,6 +183,7 @@ def before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
 
 
 def _one_step(old: set[int], new: set[int]) -> str:
+    """Return advice on the one server to add or remove first, on the way from the ids `old` to `new`."""
     joining, leaving = sorted(new - old), sorted(old - new)
     if joining:
         return f"change one server at a time: keep the old ones and add server {joining[0]} only"
@@ -158,7 +191,10 @@ def _one_step(old: set[int], new: set[int]) -> str:
 
 
 def _standalone(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """A server that knows no others. Two servers need each other, so the data of the first always count."""
+    """Refuse to grow a standalone server with data to three or more servers in one step.
+
+    The empty servers could outvote it. Growing to two is safe, because both are then needed for a quorum.
+    """
     members = cluster.with_role(Role.ZOOKEEPER)
     for host in members:
         host_facts = facts.get(host.name)
@@ -181,10 +217,14 @@ def _is_alone(server: ZooKeeperFacts) -> bool:
 
 
 def _joining(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """ZooKeeper 3.4, the version of Ubuntu 22.04, knows new servers only after its restart. Until then it accepts
-    only connections from servers with a larger id (QuorumCnxManager)."""
+    """Refuse to add a server whose id is smaller than an existing one to a running ensemble of ZooKeeper 3.4.
+
+    That version, which Ubuntu 22.04 has, learns about new servers only when it restarts. Until then it accepts
+    connections only from servers with a larger id (see its QuorumCnxManager).
+    """
     members = {host.zookeeper_id or 0: host for host in cluster.with_role(Role.ZOOKEEPER)}
     before = list(unread(cluster, facts))
+
     for server in (host_facts.zookeeper for host_facts in facts.values()):
         old = before[0] if server.pending and before else set(server.peers)
         joining = sorted(number for number in members.keys() - old if old and number < max(old))

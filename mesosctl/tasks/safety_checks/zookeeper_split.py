@@ -1,8 +1,10 @@
-"""Refuses to unite ZooKeeper servers that may have elected leaders of their own.
+"""The safety check against merging ZooKeeper servers that may have had separate leaders (a split brain).
 
-The server with the latest epoch wins an election, and the others drop what it lacks. A server that has led an ensemble
-of its own may have that epoch without the cluster's last commits. An interrupted change of members is not a split: the
-majorities of its two ensembles always meet.
+The server with the latest epoch wins an election, and the others discard whatever it lacks. A server that has led an
+ensemble of its own may have the latest epoch without the cluster's last commits.
+
+An interrupted change of members also leaves two configurations, but is not a split, because the majorities of those two
+ensembles always overlap.
 """
 
 from __future__ import annotations
@@ -20,14 +22,21 @@ from mesosctl.tasks.zookeeper.members import majorities_meet, server_data
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Yield a refusal for each member of the main ensemble whose own zoo.cfg would have let it have another leader.
+
+    The main ensemble is the set of server ids that the most servers with data are configured for. `facts` is what each
+    reachable host has reported, by host name.
+    """
     servers = {
         host.name: (host.zookeeper_id or 0, facts[host.name])
         for host in cluster.with_role(Role.ZOOKEEPER)
         if host.name in facts and facts[host.name].zookeeper.config == "read"
     }
+
     with_data = {name: of_host for name, (_, of_host) in servers.items() if server_data(cluster, of_host).commits}
     votes = Counter(frozenset(of_host.zookeeper.peers) for of_host in with_data.values())
     main = set(max(votes, key=lambda ensemble: (votes[ensemble], len(ensemble)), default=frozenset()))
+
     for name, (number, of_host) in servers.items():
         own = set(of_host.zookeeper.peers) or {number}
         if number not in main or majorities_meet(own, main) or not (of_host.zookeeper.peers or name in with_data):
@@ -46,6 +55,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _rejoin(cluster: Cluster, name: str, facts: Facts) -> str:
+    """Return advice with a command that sets a server's data and zoo.cfg aside, so that it can rejoin empty."""
     data = facts.zookeeper.data_dir or cluster.zookeeper.data_dir
     folders = dict.fromkeys((data, facts.zookeeper.log_dir or data))
     paths = [shlex.quote(path) for path in (*(f"{folder}/version-2" for folder in folders), f"{CONF}/zoo.cfg")]

@@ -1,4 +1,9 @@
-"""Refuses to separate Mesos and Marathon from their state in ZooKeeper, by another ensemble or another login."""
+"""Safety checks that the Mesos masters and Marathon keep access to their state in ZooKeeper.
+
+They would lose it if the inventory replaced all ZooKeeper servers at once, or gave them credentials that the ACLs of
+their data do not allow. A *login* here is `user:password` for ZooKeeper. The checks run before any host is changed.
+`facts` is what each reachable host has reported, by host name.
+"""
 
 from __future__ import annotations
 
@@ -29,16 +34,18 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _owners(facts: Mapping[str, Facts]) -> list[Configured]:
-    """The masters and Marathons that have state in ZooKeeper."""
+    """Return the current configuration of each master and Marathon that has state in ZooKeeper."""
     programs = [program for of_host in facts.values() for program in (of_host.mesos.master, of_host.mesos.marathon)]
     return [program for program in programs if program and program.started and program.zookeeper]
 
 
 def _other_ensemble(cluster: Cluster, facts: Mapping[str, Facts], owners: list[Configured]) -> Iterator[Problem]:
+    """Refuse an inventory that has none of the ZooKeeper servers that `owners` use, if its own servers are empty."""
     members = [facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts]
     before = sorted({server.rpartition(":")[0] for owner in owners for server in owner.zookeeper})
     known = {name for host in cluster.hosts for name in map(bracketed, host.aliases)}
     known |= {address for member in members for address in _former_address(member)}
+
     if known.isdisjoint(before) and not any(map(_has_data, members)):
         yield Problem(
             "zookeeper-replaced",
@@ -52,7 +59,11 @@ def _other_ensemble(cluster: Cluster, facts: Mapping[str, Facts], owners: list[C
 
 
 def _other_login(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """The login of a host that has returned to a snapshot says nothing about the data, unless those have too."""
+    """Refuse a run after which masters or Marathon would log in to ZooKeeper with other credentials than now.
+
+    A host that was restored from an old snapshot still has the credentials from before a rotation of the secrets. Such
+    a host is ignored, unless a majority of the ZooKeeper servers has that old data too.
+    """
     reverted = authority.behind(cluster, facts)
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     with_old_data = [name for name in servers if name in reverted and _has_data(facts[name])]
@@ -72,9 +83,14 @@ def _other_login(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Probl
 
 
 def _kept_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """After a reset no master is left to show its login, but the data name those that they belong to."""
+    """Refuse to install over ZooKeeper data of an earlier installation that our credentials cannot change.
+
+    After `mesosctl reset`, no master is left whose credentials could be compared. The ACLs in the kept data are
+    compared instead.
+    """
     ours = set(map(_acl_id, zookeeper_logins(cluster)))
     named = {host.name: facts[host.name].zookeeper.acl_ids for host in cluster.hosts if host.name in facts}
+
     if locked := tuple(name for name, ids in named.items() if ids and ours.isdisjoint(ids)):
         obtain = (
             "run `mesosctl state export FILE` on a machine that managed that cluster, and `mesosctl state import FILE` "
@@ -82,6 +98,7 @@ def _kept_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem
         )
         if not has_made_login(cluster):
             obtain = "declare `secure: true` or `zookeeper.credentials` as that cluster did"
+
         yield Problem(
             "zookeeper-login",
             locked,
@@ -93,12 +110,13 @@ def _kept_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem
 
 
 def _acl_id(login: str) -> str:
-    """How ZooKeeper's digest scheme stores `user:password`."""
+    """Return the id by which ZooKeeper's digest scheme stores `user:password` in an ACL."""
     digest = hashlib.sha1(login.encode(), usedforsecurity=False).digest()
     return f"{login.partition(':')[0]}:{base64.b64encode(digest).decode()}"
 
 
 def _way(cluster: Cluster) -> str:
+    """Return advice on how to get the credentials that the cluster uses now."""
     if has_made_login(cluster):
         return f"this control machine lacks the cluster's passwords: {OBTAIN}"
     return (
@@ -111,7 +129,10 @@ def _way(cluster: Cluster) -> str:
 
 
 def _former_address(facts: Facts) -> list[str]:
-    """The address under which a host is configured as a server. With another address it is still that server."""
+    """Return the address that a host's zoo.cfg gives to the host's own id, as a list that may be empty.
+
+    This recognises a server whose address has changed since.
+    """
     server = facts.zookeeper
     own_id = server.directory(server.data_dir).myid
     return [peer.address for number, peer in server.peers.items() if str(number) == own_id]

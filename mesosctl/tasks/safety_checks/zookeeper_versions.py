@@ -1,4 +1,8 @@
-"""Refuses what a release of ZooKeeper is known not to survive."""
+"""Safety checks for known defects and incompatibilities of particular ZooKeeper releases.
+
+They run before any host is changed, and yield *refusals*: problems that stop the command unless the operator overrides
+them with `--accept`. `facts` is what each reachable host has reported, by host name.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,10 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _stalling(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Servers that are all stopped read the same members when they start, so only a running ensemble is in danger."""
+    """Refuse a change of members if the running or the declared release can stall on one (ZOOKEEPER-3829).
+
+    Only a running ensemble is in danger, because servers that are all stopped read the same members when they start.
+    """
     serving = [host for host in facts.values() if host.zookeeper.serves]
     releases = [release for host in serving for release in (host.zookeeper.version, versions.declared(cluster, host))]
     faulty = next(filter(versions.stalls_with_new_members, releases), "")
@@ -33,8 +40,14 @@ def _stalling(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]
 
 
 def _without_snapshot(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Refuse a server that has a transaction log but no snapshot, because releases after 3.4 do not start that way.
+
+    It is allowed if the running or the declared release needs no snapshot, or if the inventory turns that requirement
+    off.
+    """
     if cluster.zookeeper.settings.get(snapshots.SETTING) == "true":
         return
+
     for host in cluster.with_role(Role.ZOOKEEPER):
         if host.name not in facts or not (server := facts[host.name].zookeeper).lacks_snapshot:
             continue
