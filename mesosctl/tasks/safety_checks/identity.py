@@ -55,8 +55,8 @@ def refusals(
     facts = {host.name: facts[host.name] for host in cluster.hosts if host.name in facts}
     names = _names(cluster, facts)
     foreign = _foreign_groups(cluster, facts, names)
-    strangers = {host for group in foreign for host in group.hosts}
-    members = {name: host_facts for name, host_facts in facts.items() if name not in strangers}
+    foreign_hosts = {host for group in foreign for host in group.hosts}
+    members = {name: host_facts for name, host_facts in facts.items() if name not in foreign_hosts}
 
     accepted = accepted or Accepted()
     # `--accept zookeeper-login` has always been the way to turn off a cluster's security, and must keep working.
@@ -66,7 +66,7 @@ def refusals(
     if "agent-identity" in accepted.ids:
         accepted = accepted.waiving(OTHER_MEMBER)
 
-    for kind in (
+    for check_results in (
         (_refuse_group(cluster, group, facts) for group in foreign),
         _other_ids(cluster, members),
         _other_members(cluster, members, names, may_shrink=may_shrink),
@@ -75,8 +75,8 @@ def refusals(
         state_folder.refusals(cluster, members),
         authority.refusals(cluster, {name: host_facts.identity.authorities for name, host_facts in members.items()}),
     ):
-        if left := [refusal for refusal in kind if not accepted.covers(refusal)]:
-            return left
+        if remaining := [refusal for refusal in check_results if not accepted.covers(refusal)]:
+            return remaining
     return []
 
 
@@ -123,14 +123,14 @@ def _foreign_groups(cluster: Cluster, facts: Mapping[str, Facts], names: Mapping
             _add_host(groups, name, servers)
 
     declared = {host.name for host in identity.servers(cluster)}
-    listed = [group for group in groups if any(cluster.has_host(server) for server in group.servers)]
-    own = max(listed, key=lambda group: (len(group.servers & declared), len(group.hosts)), default=None)
+    listed_groups = [group for group in groups if any(cluster.has_host(server) for server in group.servers)]
+    own_group = max(listed_groups, key=lambda group: (len(group.servers & declared), len(group.hosts)), default=None)
 
     # A host that was down while all servers were replaced knows none of the current ones. It is not foreign if it has
     # their cluster id.
-    recorded = {copy.id for copy in recall.list_server_records(cluster, facts)}
-    others = (group for group in groups if group is not own)
-    return [group for group in others if not all(_id_of(facts[name]) in recorded for name in group.hosts)]
+    recorded_ids = {copy.id for copy in recall.list_server_records(cluster, facts)}
+    others = (group for group in groups if group is not own_group)
+    return [group for group in others if not all(_id_of(facts[name]) in recorded_ids for name in group.hosts)]
 
 
 def _outsiders(cluster: Cluster) -> set[str]:
@@ -168,8 +168,8 @@ def _refuse_group(cluster: Cluster, group: _Group, facts: Mapping[str, Facts]) -
 
 def _id_of(facts: Facts) -> str:
     """Return the id of the cluster that a host says it belongs to, or "" if it has none."""
-    known = facts.record.copy or facts.identity.record
-    return known.id if known else ""
+    record = facts.record.copy or facts.identity.record
+    return record.id if record else ""
 
 
 def _other_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
@@ -177,10 +177,10 @@ def _other_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem
 
     Comparing addresses does not find them all, because two clusters may have had servers at the same addresses.
     """
-    own = cluster.record.id if cluster.record else ""
-    if own and (strangers := tuple(name for name, host in facts.items() if _id_of(host) not in ("", own))):
-        what = f"belongs to another cluster, whose id is {_id_of(facts[strangers[0]])[:8]} instead of {own[:8]}"
-        yield Problem(OTHER_CLUSTER, strangers, what, MOVE, may_be_accepted=True)
+    own_id = cluster.record.id if cluster.record else ""
+    if own_id and (foreign_hosts := tuple(name for name, host in facts.items() if _id_of(host) not in ("", own_id))):
+        what = f"belongs to another cluster, whose id is {_id_of(facts[foreign_hosts[0]])[:8]} instead of {own_id[:8]}"
+        yield Problem(OTHER_CLUSTER, foreign_hosts, what, MOVE, may_be_accepted=True)
 
 
 def _other_members(
@@ -214,8 +214,8 @@ def _mixed_up(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]
     names = {entry: name for name, entry in entries.items()}
 
     for name, host_facts in facts.items():
-        marked = host_facts.identity.record.addresses if host_facts.identity.record else ()
-        installed_as = [names[entry] for entry in marked if entry in names]
+        stored_addresses = host_facts.identity.record.addresses if host_facts.identity.record else ()
+        installed_as = [names[entry] for entry in stored_addresses if entry in names]
         if name in entries and installed_as and name not in installed_as:
             yield Problem(
                 OTHER_MEMBER,
@@ -229,20 +229,22 @@ def _mixed_up(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]
 
 def _other_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse hosts that have recorded another cluster name than the inventory's."""
-    recorded = {name: of_host.identity.record.name for name, of_host in facts.items() if of_host.identity.record}
-    for other in sorted(set(recorded.values()) - {cluster.name}):
-        former = likeliest_folder(other, folders.routes(cluster.hosts), cluster.path)
+    recorded = {
+        name: host_facts.identity.record.name for name, host_facts in facts.items() if host_facts.identity.record
+    }
+    for other_name in sorted(set(recorded.values()) - {cluster.name}):
+        former = likeliest_folder(other_name, folders.routes(cluster.hosts), cluster.path)
         fix = (
             "check the inventory and the addresses in it. To rename the cluster, first copy the files of "
             f"{former.folder} to {cluster.state_dir}"
         )
         if cluster.origins.is_unnamed:
-            fix = f"if these are the right hosts, write `name: {other}` into the inventory"
+            fix = f"if these are the right hosts, write `name: {other_name}` into the inventory"
 
         yield Problem(
             CLUSTER_NAME,
-            tuple(host for host, name in recorded.items() if name == other),
-            f"belongs to the cluster {other}, but the inventory describes {cluster.name}",
+            tuple(host for host, name in recorded.items() if name == other_name),
+            f"belongs to the cluster {other_name}, but the inventory describes {cluster.name}",
             fix,
             may_be_accepted=True,
         )

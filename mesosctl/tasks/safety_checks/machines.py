@@ -35,10 +35,10 @@ def listed_twice(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Probl
     recorded = cluster.record.roles if cluster.record else {}
     members_first = sorted(cluster.hosts, key=lambda host: host.entry not in recorded)
 
-    first_of: dict[str, Host] = {}
+    first_host_by_machine: dict[str, Host] = {}
     for host in members_first:
         machine = facts[host.name].network.machine if host.name in facts else ""
-        first = first_of.setdefault(machine, host) if machine else host
+        first = first_host_by_machine.setdefault(machine, host) if machine else host
         if first is host:
             continue
         fix = f"delete {host.name}, and give its roles to {first.name}"
@@ -47,7 +47,9 @@ def listed_twice(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Probl
         yield Problem(HOST_TWICE, (host.name,), f"is the same machine as {first.name}", fix)
 
 
-def under_other_entries(cluster: Cluster, facts: Mapping[str, Facts], at_former: Mapping[str, Facts]) -> list[Problem]:
+def under_other_entries(
+    cluster: Cluster, facts: Mapping[str, Facts], former_facts: Mapping[str, Facts]
+) -> list[Problem]:
     """Return the refusals for members that the inventory now lists under another entry.
 
     The new entry may lead to a clone while the original still runs, or may rename the member by accident. If there are
@@ -55,13 +57,13 @@ def under_other_entries(cluster: Cluster, facts: Mapping[str, Facts], at_former:
     recorded entries, by entry.
     """
     clones: list[Problem] = []
-    respelled: dict[str, str] = {}
+    lines_by_host: dict[str, str] = {}
     for member, host in members.find_successors(cluster, facts):
-        if host.name in facts and _is_clone(facts[host.name], at_former.get(member.address)):
+        if host.name in facts and _is_clone(facts[host.name], former_facts.get(member.address)):
             clones.append(_cloned(member, host))
         elif _is_respelled(cluster, member, host):
-            respelled[host.name] = line_for(cluster, host, member.name)
-    return clones or ([_renamed(cluster, respelled)] if respelled else [])
+            lines_by_host[host.name] = line_for(cluster, host, member.name)
+    return clones or ([_renamed(cluster, lines_by_host)] if lines_by_host else [])
 
 
 def line_for(cluster: Cluster, host: Host, name: str) -> str:

@@ -31,9 +31,9 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 def _started(facts: Mapping[str, Facts]) -> dict[str, Configured]:
     """Return the current configuration of each Marathon that may have run, and so may have apps, by host name."""
     return {
-        name: of_host.mesos.marathon
-        for name, of_host in facts.items()
-        if of_host.mesos.marathon and of_host.mesos.marathon.started
+        name: host_facts.mesos.marathon
+        for name, host_facts in facts.items()
+        if host_facts.mesos.marathon and host_facts.mesos.marathon.started
     }
 
 
@@ -45,8 +45,8 @@ def _state(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     backend = cluster.marathon.flags.get("internal_store_backend", "zk")
     new = cluster.marathon.zk_path if backend == "zk" else MEMORY
 
-    for before in _started(facts).values():
-        old = before.zk_path if before.flags.get("internal_store_backend", "zk") == "zk" else MEMORY
+    for current in _started(facts).values():
+        old = current.zk_path if current.flags.get("internal_store_backend", "zk") == "zk" else MEMORY
         if not cluster.with_role(Role.MARATHON) or old in (new, MEMORY, ""):
             continue
 
@@ -55,15 +55,15 @@ def _state(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
             (),
             f"Marathon's state is at {old} in ZooKeeper, but Marathon would look for it in {new}: it would forget "
             "every app, and their tasks would keep running without an owner",
-            f"keep marathon.zk_path: {old}{_way(before.runtime)}",
+            f"keep marathon.zk_path: {old}{_way(current.runtime)}",
             may_be_accepted=True,
         )
         return
 
 
-def _way(kind: str) -> str:
+def _way(runtime: str) -> str:
     """Return the sentence on how to move the state with a backup. It is "" unless the Marathon is mesosctl's own."""
-    if kind != tarball.BUNDLED:
+    if runtime != tarball.BUNDLED:
         return ""
     return (
         ". To move the state, write a backup (DELETE /v2/leader?backup=file:///…), accept this, and then restore it "
@@ -78,18 +78,20 @@ def _principal(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem
     the run includes all hosts, because its masters then forget the framework. It is also allowed if a secured cluster
     with mesosctl's own masters gives Marathon its first principal.
     """
-    apache = any(of_host.mesos.master and of_host.mesos.master.runtime == tarball.APACHE for of_host in facts.values())
-    before, now = principal.former(cluster, facts), principal.declared(cluster)
-    if before is None or (apache and all(host.name in facts for host in cluster.hosts)):
+    has_apache_master = any(
+        host_facts.mesos.master and host_facts.mesos.master.runtime == tarball.APACHE for host_facts in facts.values()
+    )
+    old, new = principal.former(cluster, facts), principal.declared(cluster)
+    if old is None or (has_apache_master and all(host.name in facts for host in cluster.hosts)):
         return
 
-    if before or apache or not cluster.secure:
+    if old or has_apache_master or not cluster.secure:
         yield Problem(
             "marathon-principal",
             (),
-            f"Marathon's principal would change from {before or 'none'} to {now or 'none'}: Mesos does not let a "
+            f"Marathon's principal would change from {old or 'none'} to {new or 'none'}: Mesos does not let a "
             "registered framework change it",
-            "run this for all hosts at once" if apache else f"keep it: {_keep(before)}",
+            "run this for all hosts at once" if has_apache_master else f"keep it: {_keep(old)}",
             may_be_accepted=True,
         )
 
@@ -111,13 +113,13 @@ def _role(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
     declared = cluster.marathon.flags.get("mesos_role", ANY_ROLE)
     roles = {marathon.flags.get("mesos_role", ANY_ROLE) for marathon in _started(facts).values()}
-    unseen = [host.name for host in cluster.with_role(Role.AGENT) if host.name not in facts]
+    unreached = [host.name for host in cluster.with_role(Role.AGENT) if host.name not in facts]
 
     for role in sorted(roles - {declared, ANY_ROLE}):
         holders = [name for name, host_facts in facts.items() if role in host_facts.mesos.volume_roles]
-        if holders or unseen:
+        if holders or unreached:
             where = (
-                f"there are some on {some(holders, 'agents')}" if holders else f"not asked: {some(unseen, 'agents')}"
+                f"there are some on {some(holders, 'agents')}" if holders else f"not asked: {some(unreached, 'agents')}"
             )
             yield Problem(
                 "marathon-role",

@@ -28,7 +28,7 @@ RECORD_DIVERGED = "record-diverged"
 
 
 def refusals(
-    cluster: Cluster, facts: Mapping[str, Facts], of_unlisted: Mapping[str, Facts], leaving: Collection[str] = ()
+    cluster: Cluster, facts: Mapping[str, Facts], unlisted_facts: Mapping[str, Facts], leaving: Collection[str] = ()
 ) -> Iterator[Problem]:
     """Yield refusals for diverged records, for members that the inventory drops, and for changes that it would undo.
 
@@ -45,24 +45,24 @@ def refusals(
         yield _diverged(heads)
 
     undone = [] if heads else members.find_undone_changes(cluster, cluster.record, facts, cache.machine(cluster))
-    by_others = {change.address: change for change in undone if change.name not in leaving}
+    undone_by_address = {change.address: change for change in undone if change.name not in leaving}
 
     # Members that the inventory no longer lists.
     for member in members.find_unlisted(cluster, facts):
         if member.name in leaving:
             continue
-        change = by_others.pop(member.address, None)
-        work, may_be_accepted = _work(member, of_unlisted.get(member.name), cluster.record.id)
-        if work or change:
-            reasons = ". ".join(filter(None, (work, str(change or ""))))
-            is_lost = member.name not in of_unlisted
+        change = undone_by_address.pop(member.address, None)
+        remaining_work, may_be_accepted = _work(member, unlisted_facts.get(member.name), cluster.record.id)
+        if remaining_work or change:
+            reasons = ". ".join(filter(None, (remaining_work, str(change or ""))))
+            is_lost = member.name not in unlisted_facts
             yield replace(removed(cluster, member, reasons, is_lost=is_lost), may_be_accepted=may_be_accepted)
 
     # The remaining changes of other people that this inventory would undo.
-    for change in by_others.values():
+    for change in undone_by_address.values():
         has_moved = not change.after and any(member.name == change.name for member in cluster.record.members)
-        deed = f"{change.author.user} gave it another entry" if has_moved else str(change)
-        what = f"{deed}, and this inventory would undo that"
+        description = f"{change.author.user} gave it another entry" if has_moved else str(change)
+        what = f"{description}, and this inventory would undo that"
         fix = "get the current inventory, for example with `git pull`"
         yield Problem(OLD_INVENTORY, (change.name,), what, fix, may_be_accepted=True)
 
@@ -92,12 +92,12 @@ def removed(cluster: Cluster, member: Member, reason: str, *, is_lost: bool = Fa
     remove`. `is_lost` says that the member did not answer, and adds advice about `--force`.
     """
     recorded = cluster.record.roles if cluster.record else {}
-    new = [host for host in cluster.hosts if host.entry not in recorded and host.roles >= set(member.roles)]
+    candidates = [host for host in cluster.hosts if host.entry not in recorded and host.roles >= set(member.roles)]
 
     command = f"mesosctl remove {member.name}"
     # Until the record has its first revision, every host looks new.
-    if new and cluster.record and cluster.record.revision:
-        successor = "=".join(dict.fromkeys((new[0].name, new[0].entry)))
+    if candidates and cluster.record and cluster.record.revision:
+        successor = "=".join(dict.fromkeys((candidates[0].name, candidates[0].entry)))
         command = f"mesosctl replace {member.name} {successor}"
 
     fix = f"if this inventory is out of date, get the current one. To take the host out: {command}"

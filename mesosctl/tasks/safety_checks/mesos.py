@@ -39,11 +39,11 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 def _unread(facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse hosts with a configuration file that cannot be read, because the other checks depend on it."""
-    groups: dict[str, list[str]] = {}
+    hosts_by_path: dict[str, list[str]] = {}
     for name, host_facts in facts.items():
         for path in host_facts.mesos.unread:
-            groups.setdefault(path, []).append(name)
-    for path, names in groups.items():
+            hosts_by_path.setdefault(path, []).append(name)
+    for path, names in hosts_by_path.items():
         yield Problem(
             "mesos-unread",
             tuple(names),
@@ -58,19 +58,19 @@ def _place(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
     Masters with the same old and new location share one refusal.
     """
-    groups: dict[tuple[str, str, str], list[str]] = {}
+    hosts_by_move: dict[tuple[str, str, str], list[str]] = {}
     for host in cluster.with_role(Role.MASTER):
         host_facts = facts.get(host.name)
-        before = host_facts.mesos.master if host_facts else None
-        if not host_facts or not before or not before.started:
+        current = host_facts.mesos.master if host_facts else None
+        if not host_facts or not current or not current.started:
             continue
 
-        old, new = _in_place(before), _declared(cluster, host, before.runtime)
+        old, new = _in_place(current), _declared(cluster, host, current.runtime)
         if old == new or not old or _was_moved(old, new, host_facts):
             continue
-        groups.setdefault((old, new, before.runtime), []).append(host.name)
+        hosts_by_move.setdefault((old, new, current.runtime), []).append(host.name)
 
-    for (old, new, kind), names in groups.items():
+    for (old, new, runtime_kind), names in hosts_by_move.items():
         if old.startswith("/") and new.startswith("/"):
             fix = (
                 f"move it by hand, one master after the other, each with --limit HOST: `mesosctl stop-cluster`, "
@@ -80,20 +80,20 @@ def _place(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         else:
             fix = f"keep the setting; or note the {LOST}, accept the change, and set them again"
 
-        which = "its replicated log" if kind == tarball.APACHE else "the masters' registry"
+        subject = "its replicated log" if runtime_kind == tarball.APACHE else "the masters' registry"
         yield Problem(
             "mesos-registry",
             tuple(names),
-            f"{which} is in {old}, but Mesos would look for it in {new}: {LOST} would be forgotten. "
+            f"{subject} is in {old}, but Mesos would look for it in {new}: {LOST} would be forgotten. "
             "Tasks would keep running",
             fix,
             may_be_accepted=True,
         )
 
 
-def _in_place(before: Configured) -> str:
+def _in_place(current: Configured) -> str:
     """Return where a master keeps its registry now."""
-    return _registry(before.runtime, before.flags, before.zk_path)
+    return _registry(current.runtime, current.flags, current.zk_path)
 
 
 def _declared(cluster: Cluster, host: Host, kind: str) -> str:
@@ -127,13 +127,13 @@ def _folder(path: str) -> str:
 def _left_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to drop a master of a replicated log from the inventory. Until it is stopped, it still has a vote."""
     known = {name for host in cluster.hosts for name in host.aliases}
-    logs = [host_facts for host_facts in facts.values() if _quorum_of_log(host_facts) is not None]
-    gone = sorted({address for host_facts in logs for address in host_facts.mesos.masters} - known)
-    if gone:
+    masters_with_log = [host_facts for host_facts in facts.values() if _quorum_of_log(host_facts) is not None]
+    dropped = sorted({address for host_facts in masters_with_log for address in host_facts.mesos.masters} - known)
+    if dropped:
         yield Problem(
             "mesos-master-left",
             (),
-            f"{some(gone, 'masters')} would leave the cluster with its master still running, and too "
+            f"{some(dropped, 'masters')} would leave the cluster with its master still running, and too "
             "many masters for the quorum can corrupt the replicated log",
             "list the host in the inventory without the role master, run `mesosctl bootstrap`, which stops its "
             "master, then remove it; or, if it is permanently switched off, accept this",
@@ -148,13 +148,13 @@ def _unseen(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     may have the real log. Bundled masters have no such log, and are not affected.
     """
     masters = [host.name for host in cluster.with_role(Role.MASTER)]
-    seen = [name for name in masters if name in facts]
-    if len(seen) == len(masters) or len(seen) < cluster.mesos.quorum:
+    reached = [name for name in masters if name in facts]
+    if len(reached) == len(masters) or len(reached) < cluster.mesos.quorum:
         return
 
-    new = all(_quorum_of_log(facts[name]) is None for name in seen)
-    kinds = {runtime.declared(cluster, facts[name], "mesos-master", "") for name in seen}
-    if new and kinds != {tarball.BUNDLED}:
+    are_all_new = all(_quorum_of_log(facts[name]) is None for name in reached)
+    kinds = {runtime.declared(cluster, facts[name], "mesos-master", "") for name in reached}
+    if are_all_new and kinds != {tarball.BUNDLED}:
         unseen = [name for name in masters if name not in facts]
         yield Problem(
             "mesos-unseen",
@@ -173,17 +173,19 @@ def _quorum(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     same step.
     """
     masters = {host.name for host in cluster.with_role(Role.MASTER)}
-    configured = {name: quorum for name, of_host in facts.items() if (quorum := _quorum_of_log(of_host)) is not None}
+    configured = {
+        name: quorum for name, host_facts in facts.items() if (quorum := _quorum_of_log(host_facts)) is not None
+    }
     new = cluster.mesos.quorum
 
     for old in sorted({quorum for quorum in configured.values() if quorum != new}):
-        unseen = {name for name in masters if name not in facts}
-        changed = masters - unseen != set(configured)
+        unreached = {name for name in masters if name not in facts}
+        do_masters_change = masters - unreached != set(configured)
         if old == 1:
             yield _from_one(cluster, sorted(configured), len(masters))
         elif new == 1:
             yield _to_one(sorted(masters), sorted(set(configured) - masters))
-        elif changed:
+        elif do_masters_change:
             yield Problem(
                 "mesos-quorum-step",
                 (),

@@ -27,16 +27,24 @@ def wrong_address(cluster: Cluster, host: Host, facts: Facts) -> str:
 
     Returns "" if they can, or if the host has not reported its addresses.
     """
-    own = facts.network.addresses
-    has = some([interface.ip for interface in facts.network.interfaces if interface.faces_outward], "addresses")
+    own_addresses = facts.network.addresses
+    outward_addresses = some(
+        [interface.ip for interface in facts.network.interfaces if interface.faces_outward], "addresses"
+    )
 
     if is_loopback(host.address) and len(cluster.hosts) > 1:
-        return f"the other hosts cannot reach it at {host.address} (it has {has or 'no other address'})"
-    if not own or is_loopback(host.address) or host.address in own or named_hosts.works_by_name(cluster, host, facts):
+        return f"the other hosts cannot reach it at {host.address} (it has {outward_addresses or 'no other address'})"
+
+    if not own_addresses:
         return ""
+    if is_loopback(host.address) or host.address in own_addresses or named_hosts.works_by_name(cluster, host, facts):
+        return ""
+
     if host.address == host.entry and not (host.ssh.address and is_address(host.entry)):
-        return f"it is not clear at which of its addresses the other hosts reach it (it has {has or 'none'})"
-    return f"the host does not have the address {host.address} (it has {has or 'no other'})"
+        return (
+            f"it is not clear at which of its addresses the other hosts reach it (it has {outward_addresses or 'none'})"
+        )
+    return f"the host does not have the address {host.address} (it has {outward_addresses or 'no other'})"
 
 
 def lines_to_write(cluster: Cluster, hosts: Sequence[Host], facts: Mapping[str, Facts]) -> str:
@@ -93,8 +101,10 @@ def of_bridges(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem
         if not host_facts:
             continue
 
-        starts = host.has(Role.AGENT) and cluster.docker.source != "none" and not host_facts.docker_engine.running
-        if starts and not bridge.replacement(cluster, host_facts):
+        will_start_docker = (
+            host.has(Role.AGENT) and cluster.docker.source != "none" and not host_facts.docker_engine.running
+        )
+        if will_start_docker and not bridge.replacement(cluster, host_facts):
             for network, names in bridge.hidden(cluster, host_facts).items():
                 what = f"Docker's bridge would take {network}, and cut the host off from {some(names, 'addresses')}"
                 yield Problem("docker-bridge", (host.name,), what, OTHER_NETWORK, may_be_accepted=True)

@@ -34,18 +34,19 @@ def refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> list[Pro
     Hosts with the same refusal are merged. `earlier` has the refusals of checks that know a specific program. If one of
     those cannot be overridden, the matching refusal here is left out, so that it does not suggest `--accept`.
     """
-    final = {
+    unacceptable = {
         (SAME_SUBJECT.get(refusal.id, refusal.id), name)
         for refusal in earlier
         if not refusal.may_be_accepted
         for name in refusal.hosts
     }
-    return merged(
-        replace(refusal, hosts=(name,))
-        for name, host_facts in facts.items()
-        for refusal in _of_host(host_facts.occupants)
-        if (refusal.id, name) not in final
-    )
+
+    problems: list[Problem] = []
+    for name, host_facts in facts.items():
+        for refusal in _of_host(host_facts.occupants):
+            if (refusal.id, name) not in unacceptable:
+                problems.append(replace(refusal, hosts=(name,)))
+    return merged(problems)
 
 
 def _of_host(occupants: Sequence[Occupant]) -> Iterator[Problem]:

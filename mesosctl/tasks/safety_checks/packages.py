@@ -20,6 +20,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     hosts_by_packages: dict[PackageFacts, list[str]] = {}
     for host in cluster.hosts:
         if host.name in facts and facts[host.name].packages.removed:
+            # Hosts that differ only in the packages to be upgraded share a refusal.
             hosts_by_packages.setdefault(replace(facts[host.name].packages, upgraded=()), []).append(host.name)
 
     for packages, names in hosts_by_packages.items():

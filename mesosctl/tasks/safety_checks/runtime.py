@@ -40,8 +40,8 @@ def marathon_kind(cluster: Cluster, facts: Mapping[str, Facts]) -> MarathonKind:
     """
     if cluster.mesos_kind is MesosKind.BUNDLED:
         return MarathonKind.BUNDLED
-    found = [facts[host.name].mesos for host in cluster.with_role(Role.MARATHON) if host.name in facts]
-    has_other = any(mesos.present.get("marathon") == APACHE for mesos in found)
+    mesos_facts = [facts[host.name].mesos for host in cluster.with_role(Role.MARATHON) if host.name in facts]
+    has_other = any(mesos.present.get("marathon") == APACHE for mesos in mesos_facts)
     return MarathonKind.APACHE if has_other else MarathonKind.BUNDLED
 
 

@@ -30,34 +30,34 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     yield from _old_kernels(cluster, facts)
 
     for host in cluster.hosts:
-        system = facts.get(host.name)
-        if not system:
+        host_facts = facts.get(host.name)
+        if not host_facts:
             continue
 
-        if host.has(Role.ZOOKEEPER) and _pinned_replaces_server(cluster, system):
+        if host.has(Role.ZOOKEEPER) and _pinned_replaces_server(cluster, host_facts):
             yield Problem(
                 "zookeeper-package",
                 (host.name,),
-                f"no ZooKeeper package exists for {system.os_id or 'this system'}, and release "
+                f"no ZooKeeper package exists for {host_facts.os_id or 'this system'}, and release "
                 f"{package.PINNED_VERSION} would replace the server that was set up here",
                 "set zookeeper.tarball to the release that it runs, with location and sha256",
                 may_be_accepted=True,
             )
 
-        if runs_bundled(cluster, host, system) and not python_of(system):
+        if runs_bundled(cluster, host, host_facts) and not python_of(host_facts):
             yield Problem(
                 "mesos-python",
                 (host.name,),
-                f"the runtime needs Python 3.11 or newer, and neither the host nor {system.os_id or 'its system'} "
-                f"{system.os_version} has one",
+                f"the runtime needs Python 3.11 or newer, and neither the host nor {host_facts.os_id or 'its system'} "
+                f"{host_facts.os_version} has one",
                 "install one as python3.11, python3.12 or later, or set another distribution in the inventory",
             )
 
 
 def maven_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse a Maven settings file into which the proxy cannot be merged."""
-    for name, system in facts.items():
-        for path, reason in maven.unmergeable(cluster, system).items():
+    for name, host_facts in facts.items():
+        for path, reason in maven.unmergeable(cluster, host_facts).items():
             yield Problem(
                 "maven-settings",
                 (name,),

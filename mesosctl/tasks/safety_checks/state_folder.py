@@ -29,12 +29,12 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
     The exception is a rebuilt cluster, whose hosts are all new and whose secrets were imported for this inventory.
     """
-    others = folder.other_servers(cluster, facts) if facts else set()
-    if not others:
+    other_servers = folder.other_servers(cluster, facts) if facts else set()
+    if not other_servers:
         return
 
     what = (
-        f"{cluster.name} is the name of a cluster with other servers ({some(sorted(others), 'servers')}), whose "
+        f"{cluster.name} is the name of a cluster with other servers ({some(sorted(other_servers), 'servers')}), whose "
         "passwords and keys these hosts would get"
     )
     if not folder.is_rebuilt(cluster, facts):
@@ -58,18 +58,22 @@ def twins(cluster: Cluster) -> Iterator[Problem]:
     record = cluster.record or read_cached(state)
 
     for path in sorted(state.folder.parent.glob(f"*/{state.record.name}")):
-        theirs = ClusterState(path.parent)
-        shared = dict(_shared(state, theirs)) if theirs != state else {}
-        if shared and record and (other := read_cached(theirs)) and other.id != record.id:
-            servers = some(sorted(other.routes), "servers")
-            what = f"this cluster and {other.name} ({servers}) have {', and '.join(shared)}"
+        other_state = ClusterState(path.parent)
+        shared = dict(_shared(state, other_state)) if other_state != state else {}
+        if not shared or not record:
+            continue
+
+        other_record = read_cached(other_state)
+        if other_record and other_record.id != record.id:
+            servers = some(sorted(other_record.routes), "servers")
+            what = f"this cluster and {other_record.name} ({servers}) have {', and '.join(shared)}"
             fix = f"run {' and '.join(shared.values())} for each of the two clusters"
             yield Problem(SHARED_SECRETS, (), what, fix, severity=Severity.WARNING, title="shared secrets")
 
 
-def _shared(one: ClusterState, other: ClusterState) -> Iterator[tuple[str, str]]:
+def _shared(state: ClusterState, other: ClusterState) -> Iterator[tuple[str, str]]:
     """Yield a description of each kind of secret that both folders have, with the command that replaces it."""
-    if (authorities := lines_of(one.authorities)) and authorities == lines_of(other.authorities):
+    if (authorities := lines_of(state.authorities)) and authorities == lines_of(other.authorities):
         yield "the same certificate authority and passwords", "`mesosctl secure --rotate`"
-    if {*map(key_of, lines_of(one.node_public))} & {*map(key_of, lines_of(other.node_public))}:
+    if {*map(key_of, lines_of(state.node_public))} & {*map(key_of, lines_of(other.node_public))}:
         yield "the same SSH keys", "`mesosctl keys rotate`"

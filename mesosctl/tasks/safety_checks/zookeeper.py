@@ -67,8 +67,8 @@ def _foreign(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
 def _in_place(cluster: Cluster, facts: Facts, process: ZooKeeperProcess) -> bool:
     """Whether mesosctl's service can replace a running server: it has the same data and port, and nothing must move."""
     zookeeper = cluster.zookeeper
-    same = (process.data_dir, process.port) == (zookeeper.data_dir, str(zookeeper.client_port))
-    return same and zookeeper_place.present(cluster, facts) is None
+    has_same_data_and_port = (process.data_dir, process.port) == (zookeeper.data_dir, str(zookeeper.client_port))
+    return has_same_data_and_port and zookeeper_place.present(cluster, facts) is None
 
 
 def _collides(cluster: Cluster, process: ZooKeeperProcess) -> bool:
@@ -123,13 +123,9 @@ def _without_log(host: Host, server: ZooKeeperFacts) -> Iterator[Problem]:
     The log may be on a disk that is not mounted, and the server would start without its latest changes.
     """
     data, log = server.directory(server.data_dir), server.directory(server.log_dir)
-    if (
-        server.started
-        and server.mode == "silent"
-        and server.log_dir != server.data_dir
-        and data.commits
-        and not log.logs
-    ):
+    is_stopped = server.started and server.mode == "silent"
+    has_lost_log = server.log_dir != server.data_dir and data.commits and not log.logs
+    if is_stopped and has_lost_log:
         yield Problem(
             "zookeeper-data",
             (host.name,),
@@ -161,10 +157,12 @@ def _place(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
 
         # Data at the target is this server's own if an interrupted move has put it there, or if it is the other kind of
         # data in a directory that the server already uses.
-        copied = (new, kind) in server.moved or server.moved.get((old, kind)) == new
-        own = new in (server.data_dir, server.log_dir)
-        taken = (target.logs and (kind == "log" or not own)) or (target.snapshots and (kind == "rest" or not own))
-        if taken and not copied:
+        is_from_interrupted_move = (new, kind) in server.moved or server.moved.get((old, kind)) == new
+        is_own_directory = new in (server.data_dir, server.log_dir)
+        is_occupied = (target.logs and (kind == "log" or not is_own_directory)) or (
+            target.snapshots and (kind == "rest" or not is_own_directory)
+        )
+        if is_occupied and not is_from_interrupted_move:
             yield Problem(
                 "zookeeper-directory",
                 (host.name,),
@@ -192,21 +190,23 @@ def _own_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
             yield from _check_myid(cluster, host, facts[host.name], configured)
 
     # For a host without a known `myid`, compare the inventory with the id that the servers' zoo.cfg gives its address.
-    ids = {bracketed(alias): host for host in cluster.with_role(Role.ZOOKEEPER) for alias in (host.entry, host.address)}
-    told: set[str] = set()
+    hosts_by_address = {
+        bracketed(alias): host for host in cluster.with_role(Role.ZOOKEEPER) for alias in (host.entry, host.address)
+    }
+    reported: set[str] = set()
     for ensemble in configured:
         for number, peer in ensemble.items():
-            host_now = ids.get(peer.address)
-            if not host_now or host_now.zookeeper_id == number or host_now.name in told:
+            peer_host = hosts_by_address.get(peer.address)
+            if not peer_host or peer_host.zookeeper_id == number or peer_host.name in reported:
                 continue
-            if _myid(cluster, facts.get(host_now.name)):
+            if _myid(cluster, facts.get(peer_host.name)):
                 continue
 
-            told.add(host_now.name)
+            reported.add(peer_host.name)
             yield Problem(
                 "zookeeper-id",
-                (host_now.name,),
-                f"the ensemble knows {peer.address} as server {number}, the inventory says {host_now.zookeeper_id}",
+                (peer_host.name,),
+                f"the ensemble knows {peer.address} as server {number}, the inventory says {peer_host.zookeeper_id}",
                 f"set zookeeper_id: {number}",
             )
 
@@ -215,24 +215,26 @@ def _check_myid(
     cluster: Cluster, host: Host, facts: Facts, configured: Sequence[Mapping[int, Peer]]
 ) -> Iterator[Problem]:
     """Refuse a `myid` that contradicts the inventory or the `configured` ensembles, and say which of them is wrong."""
-    present = _myid(cluster, facts)
-    if not present:
+    myid = _myid(cluster, facts)
+    if not myid:
         return
 
     path = f"{facts.zookeeper.data_dir or cluster.zookeeper.data_dir}/myid"
     addresses = {bracketed(host.entry), bracketed(host.address)}
-    listed = {number for ensemble in configured for number, peer in ensemble.items() if peer.address in addresses}
-    is_declared = int(present) == host.zookeeper_id
+    configured_ids = {
+        number for ensemble in configured for number, peer in ensemble.items() if peer.address in addresses
+    }
+    is_declared = int(myid) == host.zookeeper_id
 
-    if len(listed) == 1 and int(present) not in listed:
-        [expected] = listed
+    if len(configured_ids) == 1 and int(myid) not in configured_ids:
+        [expected] = configured_ids
         # An inventory that lists hosts by role declares no ids. It adopts the id in `myid` if no server has it yet.
-        is_adopted = cluster.origins.has_lists and not any(int(present) in ensemble for ensemble in configured)
+        is_adopted = cluster.origins.has_lists and not any(int(myid) in ensemble for ensemble in configured)
         if expected == host.zookeeper_id or is_adopted:
             yield Problem(
                 "zookeeper-id",
                 (host.name,),
-                f"its ZooKeeper has the id {present} in {path}, but zoo.cfg gives its address the id {expected}",
+                f"its ZooKeeper has the id {myid} in {path}, but zoo.cfg gives its address the id {expected}",
                 f"write {expected} into {path} on that host, and run this again. If the machine is really another "
                 "server, correct its address instead; if it is a clone of one, empty its ZooKeeper data directory",
             )
@@ -241,12 +243,12 @@ def _check_myid(
     if is_declared:
         return
     if cluster.origins.has_lists:
-        what = f"its ZooKeeper has the id {present} in {path}, which belongs to another server of the ensemble"
+        what = f"its ZooKeeper has the id {myid} in {path}, which belongs to another server of the ensemble"
         fix = "check its address. If it is a clone of that server, empty its ZooKeeper data directory"
     else:
-        what = f"its ZooKeeper has the id {present} in {path}, the inventory says {host.zookeeper_id}"
+        what = f"its ZooKeeper has the id {myid} in {path}, the inventory says {host.zookeeper_id}"
         fix = (
-            f"set zookeeper_id: {present}, or remove the host from the ensemble and empty its data "
+            f"set zookeeper_id: {myid}, or remove the host from the ensemble and empty its data "
             "directory before it returns with another id"
         )
     yield Problem("zookeeper-id", (host.name,), what, fix)
@@ -266,19 +268,19 @@ def _ports(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     The servers restart one at a time, and would not find each other while their ports differ.
     """
     zookeeper = cluster.zookeeper
-    new = (zookeeper.peer_port, zookeeper.election_port)
+    new_ports = (zookeeper.peer_port, zookeeper.election_port)
     members = {host.zookeeper_id for host in cluster.with_role(Role.ZOOKEEPER)}
-    serving = [of_host.zookeeper for of_host in facts.values() if of_host.zookeeper.serves]
+    serving = [host_facts.zookeeper for host_facts in facts.values() if host_facts.zookeeper.serves]
 
     for server in serving:
-        old = {peer[1:] for number, peer in server.peers.items() if number in members}
-        if len(server.peers) > 1 and old - {new}:
-            peer_port, election_port = min(old - {new})
+        old_ports = {peer[1:] for number, peer in server.peers.items() if number in members}
+        if len(server.peers) > 1 and old_ports - {new_ports}:
+            peer_port, election_port = min(old_ports - {new_ports})
             yield Problem(
                 "zookeeper-ports",
                 (),
-                f"the ports between the servers would change from {peer_port} and {election_port} to {new[0]} "
-                f"and {new[1]}: restarted one at a time, the servers would not find each other",
+                f"the ports between the servers would change from {peer_port} and {election_port} to {new_ports[0]} "
+                f"and {new_ports[1]}: restarted one at a time, the servers would not find each other",
                 "run `mesosctl stop-cluster`, `mesosctl bootstrap`, then `mesosctl start-cluster`; or keep "
                 "zookeeper.peer_port and zookeeper.election_port",
             )

@@ -41,8 +41,8 @@ def _members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         yield from _nothing_found(cluster, facts)
         return
 
-    if alone := list(_standalone(cluster, facts)):
-        yield from alone
+    if standalone_refusals := list(_standalone(cluster, facts)):
+        yield from standalone_refusals
         return
 
     yield from _unfinished(cluster, facts)
@@ -59,15 +59,15 @@ def _members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
             )
             return
 
-        stay = [members[number] for number in old & new]
-        lost = [host for host in stay if host.name in facts and not is_set_up(cluster, facts[host.name])]
-        all_serve = all(
+        staying = [members[number] for number in old & new]
+        emptied_hosts = [host for host in staying if host.name in facts and not is_set_up(cluster, facts[host.name])]
+        do_others_serve = all(
             facts[host.name].zookeeper.mode in ("leader", "follower")
-            for host in stay
-            if host.name in facts and host not in lost
+            for host in staying
+            if host.name in facts and host not in emptied_hosts
         )
-        if lost and (len(lost) >= majority(len(old)) or not all_serve):
-            yield _without_data(cluster, facts, sorted(host.name for host in lost))
+        if emptied_hosts and (len(emptied_hosts) >= majority(len(old)) or not do_others_serve):
+            yield _without_data(cluster, facts, sorted(host.name for host in emptied_hosts))
             return
 
 
@@ -95,9 +95,9 @@ def _unfinished(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Proble
     It is then no longer known which servers left in that change, and they may have the last commits. The removal is
     safe if one of the staying servers leads, because a leader has all commits, whoever the other members were.
     """
-    stay = cluster.with_role(Role.ZOOKEEPER)
-    new = {host.zookeeper_id or 0 for host in stay}
-    if any(host.name in facts and facts[host.name].zookeeper.mode in ("leader", "standalone") for host in stay):
+    staying = cluster.with_role(Role.ZOOKEEPER)
+    new = {host.zookeeper_id or 0 for host in staying}
+    if any(host.name in facts and facts[host.name].zookeeper.mode in ("leader", "standalone") for host in staying):
         return
 
     for old in unread(cluster, facts):
@@ -130,12 +130,12 @@ def _nothing_found(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Pro
             may_be_accepted=True,
         )
 
-    unseen = [host.name for host in members if host.name not in facts]
-    if unseen and len(members) - len(unseen) > len(members) // 2:
+    unreached = [host.name for host in members if host.name not in facts]
+    if unreached and len(members) - len(unreached) > len(members) // 2:
         yield Problem(
             "zookeeper-unknown",
             (),
-            f"{some(unseen, 'servers')} cannot be reached, and the other servers are empty: they would elect a "
+            f"{some(unreached, 'servers')} cannot be reached, and the other servers are empty: they would elect a "
             "leader, and any data on the unreachable servers would be lost",
             "run this again when all ZooKeeper servers can be reached",
             may_be_accepted=True,
@@ -156,13 +156,13 @@ def after_reset(cluster: Cluster, facts: Mapping[str, Facts], selected: Collecti
     empty = [name for name in servers if name in selected and name not in kept]
     quorum = majority(len(servers))
     if len(empty) >= quorum:
-        first = ",".join([*kept, *empty][:quorum])
+        first_majority = ",".join([*kept, *empty][:quorum])
         yield Problem(
             "zookeeper-data",
             tuple(empty),
             f"only {some(kept, 'servers')} kept ZooKeeper's data, and these empty servers could elect a leader that "
             "erases them",
-            f"install a bare majority first: `mesosctl bootstrap --limit {first}`, then run this again",
+            f"install a bare majority first: `mesosctl bootstrap --limit {first_majority}`, then run this again",
             may_be_accepted=True,
         )
 
@@ -196,14 +196,12 @@ def _standalone(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Proble
     The empty servers could outvote it. Growing to two is safe, because both are then needed for a quorum.
     """
     members = cluster.with_role(Role.ZOOKEEPER)
+    if len(members) <= 2:
+        return
+
     for host in members:
         host_facts = facts.get(host.name)
-        if (
-            len(members) > 2
-            and host_facts
-            and _is_alone(host_facts.zookeeper)
-            and server_data(cluster, host_facts).commits
-        ):
+        if host_facts and _is_alone(host_facts.zookeeper) and server_data(cluster, host_facts).commits:
             yield Problem(
                 "zookeeper-standalone",
                 (host.name,),
@@ -223,12 +221,13 @@ def _joining(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     connections only from servers with a larger id (see its QuorumCnxManager).
     """
     members = {host.zookeeper_id or 0: host for host in cluster.with_role(Role.ZOOKEEPER)}
-    before = list(unread(cluster, facts))
+    previous_ensembles = list(unread(cluster, facts))
 
     for server in (host_facts.zookeeper for host_facts in facts.values()):
-        old = before[0] if server.pending and before else set(server.peers)
+        old = previous_ensembles[0] if server.pending and previous_ensembles else set(server.peers)
         joining = sorted(number for number in members.keys() - old if old and number < max(old))
-        if joining and len(old) > 1 and server.serves and server.version.startswith("3.4."):
+        is_running_3_4 = server.serves and server.version.startswith("3.4.")
+        if joining and len(old) > 1 and is_running_3_4:
             yield Problem(
                 "zookeeper-id",
                 (members[joining[0]].name,),

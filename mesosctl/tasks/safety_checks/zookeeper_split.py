@@ -33,22 +33,28 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         if host.name in facts and facts[host.name].zookeeper.config == "read"
     }
 
-    with_data = {name: of_host for name, (_, of_host) in servers.items() if server_data(cluster, of_host).commits}
-    votes = Counter(frozenset(of_host.zookeeper.peers) for of_host in with_data.values())
+    with_data = {
+        name: host_facts for name, (_, host_facts) in servers.items() if server_data(cluster, host_facts).commits
+    }
+    votes = Counter(frozenset(host_facts.zookeeper.peers) for host_facts in with_data.values())
     main = set(max(votes, key=lambda ensemble: (votes[ensemble], len(ensemble)), default=frozenset()))
 
-    for name, (number, of_host) in servers.items():
-        own = set(of_host.zookeeper.peers) or {number}
-        if number not in main or majorities_meet(own, main) or not (of_host.zookeeper.peers or name in with_data):
+    for name, (number, host_facts) in servers.items():
+        own = set(host_facts.zookeeper.peers) or {number}
+        if number not in main or majorities_meet(own, main):
             continue
-        sure = votes[frozenset(main)] >= majority(len(main))
+        # A standalone server without data has nothing that could replace the ensemble's data.
+        if not host_facts.zookeeper.peers and name not in with_data:
+            continue
+
+        has_majority = votes[frozenset(main)] >= majority(len(main))
         yield Problem(
             "zookeeper-members",
             (name,),
             f"its zoo.cfg has the servers {_list(own)}, but other hosts have {_list(main)}: it may have had a leader "
             "of its own, and its data could replace the ensemble's",
-            _rejoin(cluster, name, of_host)
-            if sure
+            _rejoin(cluster, name, host_facts)
+            if has_majority
             else "make all ZooKeeper hosts reachable. If no majority has the same zoo.cfg, find out which server has "
             "the cluster's data; stop the others, and move their zoo.cfg and version-2 folders away",
         )

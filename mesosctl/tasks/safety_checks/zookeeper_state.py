@@ -35,22 +35,24 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 def _owners(facts: Mapping[str, Facts]) -> list[Configured]:
     """Return the current configuration of each master and Marathon that has state in ZooKeeper."""
-    programs = [program for of_host in facts.values() for program in (of_host.mesos.master, of_host.mesos.marathon)]
+    programs = [
+        program for host_facts in facts.values() for program in (host_facts.mesos.master, host_facts.mesos.marathon)
+    ]
     return [program for program in programs if program and program.started and program.zookeeper]
 
 
 def _other_ensemble(cluster: Cluster, facts: Mapping[str, Facts], owners: list[Configured]) -> Iterator[Problem]:
     """Refuse an inventory that has none of the ZooKeeper servers that `owners` use, if its own servers are empty."""
     members = [facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts]
-    before = sorted({server.rpartition(":")[0] for owner in owners for server in owner.zookeeper})
-    known = {name for host in cluster.hosts for name in map(bracketed, host.aliases)}
-    known |= {address for member in members for address in _former_address(member)}
+    current_servers = sorted({server.rpartition(":")[0] for owner in owners for server in owner.zookeeper})
+    inventory_addresses = {name for host in cluster.hosts for name in map(bracketed, host.aliases)}
+    inventory_addresses |= {address for member in members for address in _former_address(member)}
 
-    if known.isdisjoint(before) and not any(map(_has_data, members)):
+    if inventory_addresses.isdisjoint(current_servers) and not any(map(_has_data, members)):
         yield Problem(
             "zookeeper-replaced",
             (),
-            f"the state of Mesos and Marathon is in ZooKeeper on {some(before, 'servers')}, and none of these "
+            f"the state of Mesos and Marathon is in ZooKeeper on {some(current_servers, 'servers')}, and none of these "
             "servers is in the inventory: the new servers are empty, and every app would be forgotten",
             "keep the old servers in the inventory, add the new ones one at a time, then remove the old ones one at a "
             "time",
@@ -67,16 +69,18 @@ def _other_login(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Probl
     reverted = authority.behind(cluster, facts)
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     with_old_data = [name for name in servers if name in reverted and _has_data(facts[name])]
-    have_data_returned = len(with_old_data) >= majority(len(servers))
-    witnesses = {name: of_host for name, of_host in facts.items() if have_data_returned or name not in reverted}
+    is_data_reverted = len(with_old_data) >= majority(len(servers))
+    relevant_facts = {
+        name: host_facts for name, host_facts in facts.items() if is_data_reverted or name not in reverted
+    }
 
-    logins = {hashlib.sha256(login.encode()).hexdigest() for login in zookeeper_logins(cluster)}
-    if all(owner.login in ("", *logins) for owner in _owners(witnesses)):
+    login_hashes = {hashlib.sha256(login.encode()).hexdigest() for login in zookeeper_logins(cluster)}
+    if all(owner.login in ("", *login_hashes) for owner in _owners(relevant_facts)):
         return
 
     what = f"Mesos and Marathon would log in to ZooKeeper as a different user, and {_LOCKED_OUT}"
     fix = _way(cluster)
-    if have_data_returned and len(with_old_data) < len(servers):
+    if is_data_reverted and len(with_old_data) < len(servers):
         what = f"most ZooKeeper servers ({some(with_old_data, 'servers')}) have data from before a rotation: {what}"
         fix = f"switch them off, and continue with the later data: mesosctl recover quorum {' '.join(with_old_data)}"
     yield Problem("zookeeper-login", (), what, fix, may_be_accepted=True)
@@ -88,23 +92,23 @@ def _kept_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem
     After `mesosctl reset`, no master is left whose credentials could be compared. The ACLs in the kept data are
     compared instead.
     """
-    ours = set(map(_acl_id, zookeeper_logins(cluster)))
-    named = {host.name: facts[host.name].zookeeper.acl_ids for host in cluster.hosts if host.name in facts}
+    own_acl_ids = set(map(_acl_id, zookeeper_logins(cluster)))
+    acl_ids_by_host = {host.name: facts[host.name].zookeeper.acl_ids for host in cluster.hosts if host.name in facts}
 
-    if locked := tuple(name for name, ids in named.items() if ids and ours.isdisjoint(ids)):
-        obtain = (
+    if locked := tuple(name for name, ids in acl_ids_by_host.items() if ids and own_acl_ids.isdisjoint(ids)):
+        advice = (
             "run `mesosctl state export FILE` on a machine that managed that cluster, and `mesosctl state import FILE` "
             "here; a backup can be imported too"
         )
         if not has_made_login(cluster):
-            obtain = "declare `secure: true` or `zookeeper.credentials` as that cluster did"
+            advice = "declare `secure: true` or `zookeeper.credentials` as that cluster did"
 
         yield Problem(
             "zookeeper-login",
             locked,
             "ZooKeeper still has the data of an earlier installation, whose password this machine lacks. Mesos and "
             f"Marathon {_LOCKED_OUT}",
-            f"to keep the apps, {obtain}. To delete them and their volumes instead: mesosctl reset --data",
+            f"to keep the apps, {advice}. To delete them and their volumes instead: mesosctl reset --data",
             may_be_accepted=True,
         )
 
