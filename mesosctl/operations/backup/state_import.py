@@ -1,4 +1,8 @@
-"""`state import`: gives this machine the inventory, keys and known hosts of an export."""
+"""Implements `mesosctl state import`, which lets this machine manage a cluster that was set up from another one.
+
+It writes the inventory, keys and known hosts from a file made by `state export`, and contacts no host.
+`control_machine.py` decides which files to write, and writes them.
+"""
 
 from __future__ import annotations
 
@@ -18,31 +22,37 @@ from mesosctl.operations.local import LocalOperation
 class StateImportPlan(Plan):
     files: Sequence[control_machine.ImportedFile]
     kept: Sequence[Path]
-    """Files that differ from the export's, and stay."""
+    """The local files that differ from those in the export, but are not overwritten."""
     tracked: Collection[Path]
-    """Those of them that stay because git tracks them. The others are newer here."""
+    """The files in `kept` that stay because git tracks them. The others stay because they are newer."""
     withheld: Mapping[str, Path]
-    """Files from a `.ssh` folder that are not written, by their name in the export."""
+    """The export's files from a `.ssh` folder that are not written, by their name in the export."""
 
     @property
     def takes_operator_key(self) -> bool:
+        """Whether the import writes the SSH key with which mesosctl logs in to the hosts."""
         return any(file.what == control_machine.OPERATOR_KEY for file in self.files)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StateImported(Outcome):
     missing: Sequence[Path]
-    """Files that the inventory names, and that neither the export nor this machine has."""
+    """The files that the inventory refers to, and that neither the export nor this machine has."""
 
 
 @dataclass
 class ImportState(LocalOperation[StateImportPlan, StateImported]):
+    """The operation behind `state import`. `contents` is the export, and `inventory` is where its inventory is
+    written.
+    """
+
     contents: Contents
     inventory: Path
     accepted: Collection[str]
 
     @contextmanager
     def scope(self, *, dry_run: bool) -> Iterator[None]:
+        """Lock the cluster's local state, except in a dry run, and turn file errors into MesosctlError."""
         try:
             with nullcontext() if dry_run else control_machine.locked(self.contents, self.inventory):
                 yield
@@ -69,4 +79,5 @@ class ImportState(LocalOperation[StateImportPlan, StateImported]):
         return StateImported(missing=control_machine.absent(self.inventory))
 
     def leave_unchanged(self) -> None:
+        """Record the import in the cluster's local state, although no file has to be written."""
         control_machine.apply([], self.contents, self.inventory)

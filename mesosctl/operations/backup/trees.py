@@ -1,12 +1,16 @@
-"""Reads the trees of Mesos and Marathon in ZooKeeper, as far as a restore needs them.
+"""Interprets the data that Mesos and Marathon keep in ZooKeeper, and prepares a backup's copy of them for a restore.
 
-The bundled runtime keeps each value in a node of its own, `registry/SHARD/KEY`, with keys such as `app:/web` or
-`quotas/dev` (see `registry_zookeeper`, `marathon.store.records` and `master.registrar` of `mesosctl.runtime`). Apache
-Marathon keeps apps at `state/app/BUCKET/ID`, an Apache master nothing.
+A `Data` holds these trees of nodes. In this module, `backup` is the one from the backup file, and `present` is what
+the cluster has now.
 
-A restore has to fit what it writes to the agents of the cluster, which a master knows by their ids: instances on other
-agents are left out, and Marathon starts new ones; those on the same agents keep running. An instance with volumes stays
-as long as they may exist, whatever its agent's id is by now: Marathon releases the volumes that no instance has.
+The bundled runtime, mesosctl's own Mesos and Marathon, keeps each value in its own node, `registry/SHARD/KEY`, with
+keys such as `app:/web` or `quotas/dev` (see `registry_zookeeper`, `marathon.store.records` and `master.registrar` in
+`mesosctl.runtime`). Apache's Marathon keeps apps at `state/app/BUCKET/ID`, and an Apache master stores nothing here.
+
+A restore must adapt the backup to the agents that the cluster has now, which the master knows by their ids. Instances
+on those agents keep running. Instances on other agents are left out, and Marathon starts new ones. But an instance
+with volumes is kept as long as the volumes may exist, even if its agent's id has changed, because Marathon releases
+any volume that belongs to no instance.
 """
 
 from __future__ import annotations
@@ -26,22 +30,30 @@ from mesosctl.operations.backup.contents import Data, Nodes, Znode
 from mesosctl.operations.backup.znodes import OWN, ZooKeeper
 
 REGISTRY = "/registry"
-"""The node of the bundled runtime that its programs read first. They refuse to start if it contains more than a number
-(`mesosctl.runtime.stored_data`)."""
+"""The node that the programs of the bundled runtime read first.
+
+They refuse to start if it contains anything but a number (see `mesosctl.runtime.stored_data`).
+"""
 UNFINISHED = b"0 run `mesosctl restore` again, it was interrupted "
-"""Its content during a restore, followed by the names of other trees that are being written, as JSON."""
+"""The content of the REGISTRY node during a restore, which keeps the programs from starting.
+
+It is followed by a JSON list with the names of the other trees that are being written.
+"""
 FRAMEWORK, HANDOVER, INSTANCE = "framework", "handover", "instance:"
 SECRET, SUBSCRIBERS = "secret:", "subscribers"
 JOB, JOB_STATE, JOBS_CURRENT = "job:", "job-state:", "jobs-current"
-"""Without the last key, Marathon starts no run that was planned before the restore: it may have happened."""
+"""Keys of jobs. A restore leaves out JOBS_CURRENT, so that Marathon starts no run that was planned before the restore.
+
+Such a run may have happened already.
+"""
 AGENT, RESTRICTION, GONE, MACHINE = "agents/", "restrictions/", "gone/", "machines/"
 SETTINGS = {"quotas/": "quota of", "weights/": "weight of", MACHINE: "maintenance of"}
-"""What operators have set in the masters."""
+"""The key prefixes of the settings that operators make in the masters, with the words that describe them."""
 
 
 @dataclass(frozen=True, slots=True)
 class Lost:
-    """What a restore would lose: apps and settings that the backup lacks, or has in another version."""
+    """What a restore would lose: the apps, jobs and settings that the backup lacks, or has in another version."""
 
     apps: tuple[str, ...]
     settings: tuple[str, ...]
@@ -52,7 +64,7 @@ class Lost:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OnAgents:
-    """What the agents say that they have."""
+    """What the cluster's agents report that they have."""
 
     frameworks: frozenset[str] = frozenset()
     """Ids of the frameworks that have tasks or volumes."""
@@ -60,9 +72,9 @@ class OnAgents:
     tasks: frozenset[str] = frozenset()
     """Ids of the tasks that run, if the masters keep no list of their agents in ZooKeeper."""
     asked: frozenset[str] = frozenset()
-    """Host names of the agents that have named all their volumes."""
+    """The host names of the agents that have listed all their volumes."""
     unasked: frozenset[str] = frozenset()
-    """Those of the cluster's other agents."""
+    """The host names of the cluster's other agents, whose volumes are unknown."""
 
 
 NOT_ASKED = OnAgents()
@@ -70,11 +82,11 @@ NOT_ASKED = OnAgents()
 
 @dataclass(frozen=True, slots=True)
 class InstanceIds:
-    """The tasks and volumes that a state of Marathon has an instance for."""
+    """The ids of the tasks and volumes that belong to an instance in Marathon's state."""
 
     ids: frozenset[str]
     apache_instances: bytes
-    """Apache Marathon's records, which are only searched."""
+    """The raw instance records of Apache's Marathon. They are not decoded, but only searched for ids."""
 
     def has_task(self, id: str) -> bool:
         return id in self.ids or id.encode() in self.apache_instances
@@ -84,9 +96,12 @@ class InstanceIds:
 
 
 def read(zookeeper: ZooKeeper, cluster: Cluster) -> Data:
-    """All that the cluster keeps in ZooKeeper."""
+    """Return everything that the cluster keeps in ZooKeeper. Trees that belong to another login are only listed by
+    name.
+    """
     mesos, marathon = cluster.mesos.zk_path, cluster.marathon.zk_path
     own = (OWN, mesos, marathon)
+
     others: Nodes = {}
     foreign = []
     for name in sorted(zookeeper.children("/")):
@@ -98,17 +113,20 @@ def read(zookeeper: ZooKeeper, cluster: Cluster) -> Data:
             foreign.append(name)
             continue
         others |= {f"/{name}{path}": node for path, node in tree.items()}
+
     of_mesos, of_marathon = zookeeper.copy_together(mesos, marathon)
     return Data(mesos=of_mesos, marathon=of_marathon, others=others, foreign=tuple(foreign))
 
 
 def apps(data: Data) -> dict[str, str]:
-    """The apps and pods of Marathon, each with a text that changes with its definition."""
+    """Return the ids of Marathon's apps and pods, each with a text that changes whenever its definition does."""
     by_id = {}
     for key, node in _values(data.marathon):
         kind, _, id = key.partition(":")
         if kind in ("app", "pod") and "@" not in id:
             by_id[id] = node.data.decode(errors="replace")
+
+    # Apache's Marathon has a layout of its own.
     for path, node in data.marathon.items():
         match path.split("/"):
             case ["", "state", "app" | "pod", _, name] if node.data:
@@ -117,17 +135,17 @@ def apps(data: Data) -> dict[str, str]:
 
 
 def records(data: Data) -> dict[str, Any]:
-    """All values of the bundled Marathon, decoded, by key."""
+    """Return all values of the bundled Marathon, decoded, by key."""
     return {key: _decoded(node) for key, node in _values(data.marathon)}
 
 
 def record(data: Data, key: str) -> Any:
-    """One of these values; None if there is none."""
+    """Return the bundled Marathon's value for one key, or None."""
     return next((_decoded(node) for own, node in _values(data.marathon) if own == key), None)
 
 
 def with_records(data: Data, changes: Mapping[str, Any]) -> Nodes:
-    """Marathon's nodes with other values for some of its keys. None removes one."""
+    """Return Marathon's nodes with new values for some existing keys. A value of None removes the key."""
     nodes = {}
     for path, node in data.marathon.items():
         if (key := _key(path)) not in changes:
@@ -143,18 +161,19 @@ def jobs(data: Data) -> list[str]:
 
 
 def active_runs(data: Data) -> set[tuple[str, str]]:
-    """The ids of the jobs and of their runs that have not ended."""
+    """Return the job id and the run id of each job run that has not ended."""
     states = ((key, _decoded(node)) for key, node in _values(data.marathon) if key.startswith(JOB_STATE))
     return {(key.removeprefix(JOB_STATE), run["id"]) for key, state in states for run in state.get("active", ())}
 
 
 def _jobs(data: Data) -> dict[str, str]:
+    """Return a checksum of each job's definition, by `job ID`."""
     values = _values(data.marathon)
     return {f"job {key.removeprefix(JOB)}": str(zlib.crc32(node.data)) for key, node in values if key.startswith(JOB)}
 
 
 def settings(data: Data) -> dict[str, bytes]:
-    """The settings that operators made in the masters, as text for the report."""
+    """Return the settings that operators made in the masters, by a description such as `quota of dev`."""
     return {
         f"{words} {key.removeprefix(kind)}": node.data
         for key, node in _values(data.mesos)
@@ -164,22 +183,22 @@ def settings(data: Data) -> dict[str, bytes]:
 
 
 def secrets(data: Data) -> dict[str, bytes]:
-    """The encrypted secrets of apps, by name."""
+    """Return the encrypted secrets of apps, by name."""
     return {key.removeprefix(SECRET): node.data for key, node in _values(data.marathon) if key.startswith(SECRET)}
 
 
 def node_of(data: Data, key: str) -> str:
-    """The path of one of Marathon's values, which is the same in every cluster."""
+    """Return the path of the node that holds one of Marathon's keys. The path is the same in every cluster."""
     return next(path for path in data.marathon if _key(path) == key)
 
 
 def agents(data: Data) -> set[str]:
-    """Ids of the agents that the masters know."""
+    """Return the ids of the agents that the masters know."""
     return {key.removeprefix(AGENT) for key, _ in _values(data.mesos) if key.startswith(AGENT)}
 
 
 def interrupted(data: Data) -> list[str] | None:
-    """The other trees that an interrupted restore was writing, or None."""
+    """Return the names of the other trees that an interrupted restore was writing, or None if none was interrupted."""
     for tree in (data.mesos, data.marathon):
         content = tree.get(REGISTRY, Znode()).data
         if content.startswith(UNFINISHED):
@@ -189,7 +208,10 @@ def interrupted(data: Data) -> list[str] | None:
 
 
 def lost(present: Data, backup: Data) -> Lost:
-    """The items that the cluster has and the backup lacks."""
+    """Return what the cluster has now, and would lose if the backup were restored.
+
+    A secret counts only if the backup has another value for it, because a restore keeps the other secrets.
+    """
     kept_apps, kept_settings, restored = apps(backup) | _jobs(backup), settings(backup), secrets(backup)
     replaced = (
         f"secret {name}" for name, value in sorted(secrets(present).items()) if restored.get(name, value) != value
@@ -201,29 +223,32 @@ def lost(present: Data, backup: Data) -> Lost:
 
 
 def names(data: Data) -> list[str]:
-    """Names of the trees in ZooKeeper that belong neither to Mesos nor to Marathon."""
+    """Return the names of the trees in ZooKeeper that belong neither to Mesos nor to Marathon."""
     return sorted({path.split("/")[1] for path in data.others})
 
 
 def missing(backup: Data, present: Data) -> list[str]:
-    """Items that only the backup has. What others keep in the cluster is not touched."""
+    """Return the other programs' trees that only the backup has. A restore does not touch those that the cluster
+    has.
+    """
     return [name for name in names(backup) if name not in (*names(present), *present.foreign)]
 
 
 def instances(data: Data) -> Iterator[tuple[str, str, Mapping[str, Any]]]:
-    """The instances of the bundled Marathon: the path of the node, the id, and the record."""
+    """Yield the node's path, the id and the record of each instance of the bundled Marathon."""
     for path, node in data.marathon.items():
         if (key := _key(path)).startswith(INSTANCE):
             yield path, key.removeprefix(INSTANCE), _decoded(node)
 
 
 def tasks(data: Data) -> Counter[str]:
-    """The number of running instances of each app and pod."""
+    """Return the number of running instances of each app and pod."""
     running = (instance for _, _, instance in instances(data) if instance["condition"] == "Running")
     return Counter(str(instance["app"][0]) for instance in running)
 
 
 def instances_of(data: Data) -> InstanceIds:
+    """Return the ids of the tasks and volumes of all instances that Marathon has not decommissioned."""
     ids = set()
     for key, node in _values(data.marathon):
         if key.startswith(INSTANCE) and (instance := _decoded(node))["goal"] != "Decommissioned":
@@ -234,20 +259,20 @@ def instances_of(data: Data) -> InstanceIds:
 
 
 def framework_id(data: Data) -> str:
-    """That of the bundled Marathon; "" if it has none."""
+    """Return the framework id of the bundled Marathon, or "" if it has none."""
     return next((str(_decoded(node)) for key, node in _values(data.marathon) if key == FRAMEWORK), "")
 
 
 def abandoned(data: Data) -> list[str]:
-    """The ids of former Marathons whose tasks the operator has left running."""
+    """Return the framework ids of former Marathons whose tasks the operator has left running."""
     return data.marathon.get(ABANDONED_NODE, Znode()).data.decode(errors="replace").split()
 
 
 def framework_after(backup: Data, present: Data, on_agents: OnAgents) -> str:
-    """The framework id of the restored Marathon.
+    """Return the framework id that Marathon will have after the restore.
 
-    That of the backup if it still has tasks or volumes, which no other id could take over. Otherwise a Marathon with
-    instances keeps its own, and so can end their tasks.
+    It is the backup's id if that still has tasks or volumes on the agents, because no other id could take them over.
+    Otherwise a Marathon that has instances keeps its present id, so that it can stop their tasks.
     """
     has_instances = any(key.startswith(INSTANCE) for key, _ in _values(present.marathon))
     if has_instances and framework_id(backup) not in on_agents.frameworks:
@@ -256,12 +281,13 @@ def framework_after(backup: Data, present: Data, on_agents: OnAgents) -> str:
 
 
 def damage(data: Data) -> str:
-    """What keeps a master or Marathon from starting with this state; "" if nothing does."""
+    """Return why a master or Marathon could not start with these data, or "" if they are intact."""
     for name, nodes in (("the masters'", data.mesos), ("Marathon's", data.marathon)):
         if not (nodes.get(REGISTRY, Znode()).data.strip() or b"0").isdigit():
             return f"{name} state comes from a later release, or from an unfinished restore"
         if orphan := next((path for path in nodes if path and path.rpartition("/")[0] not in nodes), ""):
             return f"{name} state has the node {orphan} without its parent"
+
     values = dict(_values(data.marathon))
     for key, node in values.items():
         try:
@@ -276,48 +302,60 @@ def damage(data: Data) -> str:
 
 
 def without_volumes(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> list[str]:
-    """Apps whose volumes no agent of the cluster has."""
+    """Return the backup's apps that have an instance whose volumes no agent of the cluster has."""
     known = agents(present)
     resident = (instance for _, _, instance in instances(backup) if instance.get("reservation"))
     return sorted({str(instance["app"][0]) for instance in resident if not stays(instance, known, on_agents)})
 
 
 def write_masters(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, others: list[str]) -> None:
-    """Put the masters' state of a backup in place of the cluster's, and add `others`, the names of other trees.
+    """Replace the masters' state with that of a backup, and add the backup's other trees that `others` lists.
 
-    Masters and Marathons must be stopped. Until `write_marathon` is done, no Marathon starts.
+    The masters and Marathons must be stopped. No Marathon can start until `write_marathon` has finished.
     """
     mark = UNFINISHED + json.dumps(others).encode()
     nodes = masters(backup, read(zookeeper, cluster))
+
+    # The marks keep the programs from starting on half-written data, if this is interrupted.
     zookeeper.put(cluster.marathon.zk_path + REGISTRY, mark)
     if nodes:
         zookeeper.put(cluster.mesos.zk_path + REGISTRY, mark)
+
     zookeeper.add({path: node for path, node in backup.others.items() if path.split("/")[1] in others})
     if nodes:
         zookeeper.write(cluster.mesos.zk_path, nodes, last=REGISTRY)
 
 
 def write_marathon(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, on_agents: OnAgents = NOT_ASKED) -> list[str]:
-    """Put Marathon's state in place, once the agents have registered. Returns the apps whose volumes are missing."""
+    """Replace Marathon's state with that of a backup, and return the apps whose volumes are missing.
+
+    Call this once the agents have registered, so that their instances are kept.
+    """
     present = read(zookeeper, cluster)
     nodes = marathon(backup, present, on_agents)
     for path, node in nodes.items():
         if _key(path) == FRAMEWORK:
-            zookeeper.put(cluster.marathon.zk_path + path, node.data)  # first: a run after an interruption keeps it
+            # The framework id is written first, so that a rerun after an interruption keeps it.
+            zookeeper.put(cluster.marathon.zk_path + path, node.data)
     zookeeper.write(cluster.marathon.zk_path, nodes, last=REGISTRY)
     return without_volumes(backup, present, on_agents)
 
 
 def masters(backup: Data, present: Data) -> Nodes:
-    """The registry of the backup, with the agents as they are now: masters wait for all agents that it names, and a
-    drain or a maintenance that has ended since must not begin again."""
+    """Return the masters' nodes to restore: the backup's registry, but with the agents as they are now.
+
+    The backup's agents are not restored, because masters wait for every agent in their registry. Also, a drain or a
+    maintenance that has ended since the backup must not begin again.
+    """
     if REGISTRY not in backup.mesos:
         return {}
+
     kept = {}
     for path, node in backup.mesos.items():
         has_ended = _is_down(path, node) and not _is_down(path, present.mesos.get(path))
         if not _key(path).startswith((AGENT, RESTRICTION)) and not has_ended:
             kept[path] = node
+
     for path, node in present.mesos.items():
         if _key(path).startswith((AGENT, RESTRICTION, GONE)):
             kept[path] = node
@@ -326,15 +364,18 @@ def masters(backup: Data, present: Data) -> Nodes:
 
 
 def _is_down(path: str, node: Znode | None) -> bool:
-    """Whether this is the record of a machine that is down for maintenance, which shuts its agents out."""
+    """Return whether a node is the record of a machine that is down for maintenance, which shuts its agents out."""
     if node is None or not _key(path).startswith(MACHINE):
         return False
     return bool(_decoded(node).get("info", {}).get("mode") == "DOWN")
 
 
 def marathon(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> Nodes:
-    """Marathon's state without instances whose agents or volumes are missing, which it would wait for. Secrets
-    that only the cluster has stay."""
+    """Return Marathon's nodes to restore: those of the backup, adapted to the cluster as it is now.
+
+    Instances whose agents or volumes are missing are left out, because Marathon would wait for them. Secrets that only
+    the cluster has are kept, and so is its framework id if `choose_framework_id` picks that.
+    """
     known = agents(present)
     kept = {}
     for path, node in backup.marathon.items():
@@ -342,23 +383,26 @@ def marathon(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> No
         is_stranded = key.startswith(INSTANCE) and not stays(_decoded(node), known, on_agents)
         if key not in (HANDOVER, JOBS_CURRENT) and not is_stranded:
             kept[path] = node
+
     restored = secrets(backup)
     for path, node in present.marathon.items():
         if _key(path).startswith(SECRET) and _key(path).removeprefix(SECRET) not in restored:
             kept[path] = node
             for parent in ("", REGISTRY, path.rpartition("/")[0]):
                 kept.setdefault(parent, Znode())
+
     if framework_after(backup, present, on_agents) != framework_id(backup):
         kept |= {path: node for path, node in present.marathon.items() if _key(path) == FRAMEWORK}
     return kept
 
 
 def _values(nodes: Nodes) -> Iterator[tuple[str, Znode]]:
+    """Yield the key and the node of each value of the bundled runtime."""
     return ((key, node) for path, node in nodes.items() if (key := _key(path)))
 
 
 def _key(path: str) -> str:
-    """The key of a value of the bundled runtime, "" for other nodes."""
+    """Return the key of the bundled runtime's value at this path, or "" for any other node."""
     match path.split("/"):
         case ["", "registry", _, name]:
             return unquote(name)
@@ -366,7 +410,7 @@ def _key(path: str) -> str:
 
 
 def _decoded(node: Znode) -> Mapping[str, Any]:
-    """A value of Marathon's store; long ones are compressed."""
+    """Return the JSON value in a node of Marathon's store. Long values are compressed, and begin with `z`."""
     text = zlib.decompress(node.data[1:]) if node.data.startswith(b"z") else node.data
     document: Mapping[str, Any] = json.loads(text)
     return document
@@ -377,7 +421,10 @@ def _volumes(instance: Mapping[str, Any]) -> set[str]:
 
 
 def stays(instance: Mapping[str, Any], known_agents: set[str], on_agents: OnAgents) -> bool:
-    """Whether an instance can continue in the cluster: where it was, or on the new volumes that it is held for."""
+    """Return whether an instance from the backup can continue in the cluster.
+
+    It can if its agent, task or volumes may still exist, or if it is held stopped to get new volumes.
+    """
     agent, volumes = instance.get("agent") or {}, _volumes(instance)
     if instance.get("hold") and not agent:
         return True
@@ -385,4 +432,5 @@ def stays(instance: Mapping[str, Any], known_agents: set[str], on_agents: OnAgen
         return True
     if (instance.get("task") or {}).get("id") in on_agents.tasks:
         return True
+    # A known agent is enough, unless it has listed its volumes and this instance's are not among them.
     return agent.get("id") in known_agents and not (volumes and agent.get("host") in on_agents.asked)

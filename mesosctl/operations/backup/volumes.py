@@ -1,4 +1,9 @@
-"""The data of persistent volumes in a backup: saving them, and filling the instances that a restore holds."""
+"""Saves the data of persistent volumes into a backup file, and fills new volumes from it during a restore.
+
+`BackUpWithVolumes` is the operation that saves them. To get consistent data, it has Marathon "hold" each instance, that
+is, keep it stopped, while its volumes are read. If some instances cannot be saved, the backup is "partial". `SavedData`
+fills the volumes of the instances that a restore holds. A "resident" is an instance with persistent volumes.
+"""
 
 from __future__ import annotations
 
@@ -51,12 +56,12 @@ PLACING_SECONDS = 60.0
 
 
 def is_selected(app: str, selection: Collection[str]) -> bool:
-    """Whether one of these apps, pods and groups is the app, or contains it."""
+    """Return whether `selection`, a list of apps, pods and groups, has this app or a group that contains it."""
     return any(f"{app}/".startswith(absolute(name).rstrip("/") + "/") for name in selection)
 
 
 def require_matches(apps: Collection[str], selection: Collection[str], place: str) -> None:
-    """Raise RefusedError for a name that selects none of the apps that have volumes in a `place`."""
+    """Raise RefusedError if a name in `selection` matches none of `apps`, the apps that have volumes in `place`."""
     for name in selection:
         if name != "/" and not any(is_selected(app, [name]) for app in apps):
             known = f"these have one: {some(sorted(set(apps)), 'in all')}" if apps else None
@@ -65,19 +70,23 @@ def require_matches(apps: Collection[str], selection: Collection[str], place: st
 
 @dataclass(frozen=True, slots=True)
 class InstanceToSave:
+    """One instance whose volumes go into the backup."""
+
     volumes: Sequence[StoredVolume]
     stopped: Resident | None
-    """It will be held stopped."""
+    """The instance to hold stopped while its volumes are read, or None if it is not held."""
     is_live: bool
-    """A task may write to the volumes while they are read."""
+    """Whether a task may write to the volumes while they are read."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BackupPlan(SavePlan):
     instances: Sequence[InstanceToSave]
-    """Their volumes are those of the contents, in the same order."""
+    """The instances to save. Their volumes are those in `contents`, in the same order."""
     unowned: Sequence[StoredVolume]
-    """Volumes that no instance of Marathon has, so that a restore could not put them anywhere."""
+    """The volumes that belong to no instance of Marathon. They are not saved, because a restore could not place
+    them.
+    """
     copies_locally: bool
     available: Collection[str] = ()
     """The ids of all instances, selected or not, whose volumes their agents have reported."""
@@ -89,7 +98,7 @@ class BackupPlan(SavePlan):
 
 
 class _CutShort(Exception):
-    """Discards the file that was begun, once a partial one has been written in its stead."""
+    """Raised to discard the file that was begun, after a partial backup has been written in its place."""
 
     def __init__(self, contents: Contents, kept: previous.KeptBackup | None) -> None:
         self.contents = contents
@@ -98,34 +107,43 @@ class _CutShort(Exception):
 
 @dataclass(kw_only=True)
 class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
-    """Unlike a backup without volumes, this stops tasks, and so is locked and audited."""
+    """Writes a backup that includes the data of persistent volumes.
+
+    Unlike a backup without volumes, it stops tasks, and so it is locked and audited.
+    """
 
     file: Path
     contents: Contents
     ask_passphrase: Callable[[], Secret]
     selection: Collection[str]
-    """Apps, pods and groups."""
+    """The apps, pods and groups whose volumes are saved."""
     stops: bool = True
     copies_locally: bool = True
     replaces: bool = False
     meter: Meter = unmetered
     written: BackupWritten | None = field(default=None, init=False)
-    """Set as soon as there is a file, also if the operation then fails because that is partial."""
+    """The result. It is set as soon as a file exists, even if the operation then fails because the backup is
+    partial.
+    """
     action = "backup"
     when_interrupted = READING_INTERRUPTED
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        return ()  # Marathon lets only one client hold an instance
+        # No host needs a lock, because Marathon lets only one client hold an instance.
+        return ()
 
     def plan(self, context: ClusterReader) -> BackupPlan:
+        """Decide which instances to save and in which order, which to stop, and which must be left out."""
         assert self.contents.data
         if trees.apps(self.contents.data) and trees.REGISTRY not in self.contents.data.marathon:
             raise RefusedError(
                 "a backup with volumes could not be restored: Apache's Marathon cannot hold an instance stopped",
                 fix="back up without volumes, and save each with `mesosctl volume export APP FILE`",
             )
+
         owned = list(instances.volumes(self.contents.data))
         require_matches([volume.app for volume in owned], self.selection, "the cluster")
+
         users = VolumeUsers.ask(context, measured_holdings(context))
         silent = {agent.host for agent in users.holdings if agent.error}
         on_agents = {volume.id: volume for volume in users.volumes() if volume.host not in silent}
@@ -166,10 +184,11 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         )
 
     def _being_restored(self, selected: Sequence[OwnedVolume], users: VolumeUsers) -> list[UnsavedInstance]:
-        """Return the instances of the selected apps that a restore has not finished filling.
+        """Return the instances of the selected apps that a restore has not finished filling, which are not saved.
 
-        Such an app may stay held for days, and must not cost the others their backup. Leaving it out loses nothing,
-        because a previous file that has its volumes is kept. Raises RefusedError if no volume would be left to save.
+        Such an app may stay held for days, and must not keep the other apps from being backed up. Leaving it out loses
+        nothing, because a previous file that has its volumes is kept. Raise RefusedError if no volume would be left to
+        save.
         """
         held = sorted(app for app in users.being_restored() if is_selected(app, self.selection))
         if held and all(volume.app in held for volume in selected):
@@ -185,7 +204,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         return unsaved
 
     def _must_spare(self, volume: StoredVolume, users: VolumeUsers, unavailable_apps: Collection[str]) -> bool:
-        """Whether the instance of this volume has to keep running, because others are missing already."""
+        """Return whether this volume's instance must not be stopped for the backup, because others are already down."""
         needs_stop = self.stops and users.needs_stop(volume)
         return needs_stop and not partial.may_stop(volume.app, self.selection, unavailable_apps)
 
@@ -195,6 +214,11 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         return InstanceToSave(volumes, None, is_live=any(map(users.is_in_use, volumes)))
 
     def apply(self, plan: BackupPlan, context: ClusterWriter) -> BackupWritten:
+        """Write the backup file, stopping one instance at a time, and raise an error if the result is partial.
+
+        If an instance does not come back after its stop, no further one is stopped, and the volumes that have been read
+        so far are written as a partial backup.
+        """
         reader, passphrase = VolumeReader(context, copies_locally=plan.copies_locally), self.ask_passphrase()
         contents = plan.contents
         not_back: InstanceNotBack | None = None
@@ -229,13 +253,15 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
                 reader.await_return()
             except InstanceNotBack as error:
                 not_back = error
-        if not_back or contents.unsaved:  # a nightly job looks only at the exit code
+        # A partial backup must be an error, because a nightly job looks only at the exit code.
+        if not_back or contents.unsaved:
             raise partial.build_error(self.file, self.written, not_back)
         return self.written
 
     def _add_instance(
         self, instance: InstanceToSave, reader: VolumeReader, writer: Writer, context: ClusterReader
     ) -> None:
+        """Read the volumes of one instance, holding it stopped if that is planned, and add them to the file."""
         with reader.streams(instance.stopped, instance.volumes, is_live=instance.is_live) as streams:
             for volume, chunks in zip(instance.volumes, streams, strict=True):
                 context.events.say(f"Saving {volume.app}: volume {volume.container_path} on {volume.host}")
@@ -243,9 +269,10 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
                     writer.add_stream(counted(chunks, on_progress))
 
     def _write_first_volumes(self, planned: Contents, count: int, begun: Writer, passphrase: Secret) -> _CutShort:
-        """Write a partial backup with the `count` volumes that the file which was `begun` has so far.
+        """Write a partial backup with the first `count` volumes, which are copied from the unfinished file `begun`.
 
-        That file cannot be finished, because its encrypted list of volumes comes before their data.
+        That file cannot be finished, because its encrypted list of volumes comes before their data. Return the
+        exception that discards it.
         """
         rest = {volume.instance: _unsaved(volume, Gap.CUT_SHORT) for volume in planned.volumes[count:]}
         contents = replace(planned, volumes=planned.volumes[:count], unsaved=(*planned.unsaved, *rest.values()))
@@ -293,20 +320,26 @@ def _saved(owned: OwnedVolume, stored: StoredVolume, is_live: bool) -> SavedVolu
 
 @dataclass(frozen=True, slots=True)
 class SavedData:
-    """The volumes in a backup file."""
+    """The volumes in a backup file, from which a restore fills new ones."""
 
     volumes: Sequence[SavedVolume]
     streams: Streams
     """Their data, in the same order."""
     hold_reason: str
+    """The reason with which Marathon holds the instances that wait for these data."""
     meter: Meter = unmetered
 
     def size_of(self, volume: SavedVolume) -> int:
-        """The bytes that it will take on a disk. Not every agent measures its volumes."""
+        """Return the bytes that a volume will take on a disk. If its agent did not measure it, use the size of its
+        stream.
+        """
         return self.streams.size(self.volumes.index(volume)) if volume.used_bytes is None else volume.used_bytes
 
     def fill(self, context: ClusterWriter) -> None:
-        """Fill and release the instances that are held for this backup, each as soon as it has volumes."""
+        """Fill the volumes of each instance that is held for this restore, and then release it.
+
+        Each is filled as soon as it is stopped and has volumes. Raise MesosctlError if none becomes ready in time.
+        """
         progressed = time.monotonic()
         with context.apis() as apis:
             residents = Residents(apis.marathon)
@@ -322,7 +355,7 @@ class SavedData:
                 time.sleep(0.25)
 
     def _held(self, residents: Residents) -> list[Resident]:
-        """Marathon has just been started, and may have no leader yet."""
+        """Return the instances that are held for this restore. It retries, because Marathon may have no leader yet."""
         listed = retry(residents.list, on=(TransportError, Unavailable), timeout=PLACING_SECONDS, interval=1)
         return [instance for instance in listed if instance.held_for == self.hold_reason]
 

@@ -1,6 +1,7 @@
-"""Copies trees of ZooKeeper to and from the control machine.
+"""Copies trees of ZooKeeper nodes to and from the control machine, for backups and restores.
 
-Ephemeral nodes are left out: they stand for living sessions, such as those of candidates for leadership.
+It can also hand trees over to new credentials. Ephemeral nodes are always left out, because they stand for live
+sessions, such as those of the candidates in a leader election.
 """
 
 from __future__ import annotations
@@ -20,71 +21,80 @@ from mesosctl.operations.backup.mirror import Mirror, answers
 from mesosctl.tasks.common import zookeeper_logins
 
 SETTLE_SECONDS = 60
-"""How long the changes of a tree are followed, once it has been read, before its copy is given up."""
+"""How long to follow the changes of a tree after reading it, before giving up on a consistent copy."""
 OWN = "/zookeeper"
-"""The tree that the servers use themselves."""
+"""The tree that the ZooKeeper servers use themselves."""
 
 
 class ZooKeeper:
     """A session with the ensemble of a cluster."""
 
     def __init__(self, client: Any, private: str = "") -> None:
-        """`client` is a connected client of kazoo. Nobody else can read the nodes that are created below `private`."""
+        """Wrap a connected kazoo client. Nodes that are created below `private` can be read only with this login."""
         self._client = client
         self._private = private
 
     def copy(self, root: str, *, without: Sequence[str] = (), acls: bool = False) -> Nodes:
-        """The tree below a node as it was at one moment, by path from there. Empty if there is none.
+        """Return the tree below `root` as it was at one moment, by relative path. It is empty if `root` does not exist.
 
-        Raises MesosctlError if its changes never pause, and ForeignError if it cannot be read, or with `acls` if it
-        could not be restored with the same rights.
+        Raise MesosctlError if the tree never stops changing, and ForeignError if it cannot be read. With `acls`,
+        ForeignError is also raised if the tree could not be restored with the same access rights.
         """
         (nodes,) = self._at_one_moment([root], without=without, acls=acls)
-        # ZooKeeper shows the digest of a login only to that login.
+        # ZooKeeper shows the digest of a login only to that login. Others see `x` in its place.
         if any(scheme == "digest" and id.endswith(":x") for node in nodes.values() for _, scheme, id in node.acl):
             raise ForeignError(f"{root} has nodes that belong to another login")
         return nodes
 
     def copy_together(self, *roots: str) -> list[Nodes]:
-        """Several trees as they were at the same moment, without their rights. Raises as `copy` does."""
+        """Return several trees as they were at the same moment, without their ACLs. It raises the same errors as
+        `copy`.
+        """
         return self._at_one_moment(roots)
 
     def write(self, root: str, nodes: Nodes, *, last: str | None = None) -> None:
-        """Make a tree the same as `nodes`. Skips what is the same already, so it can be run again.
+        """Make the tree below `root` equal to `nodes`, by deleting, creating and updating nodes.
 
-        `last` is the path of a node that is written after all others.
+        Nodes that are already right are skipped, so an interrupted call can be repeated. `last` is the path of a node
+        that is written after all others.
         """
         self._client.ensure_path(root)
         acl = self._acl(f"{root}/")
         present = self._read(root)
+
         gone = [root + path for path in present if path not in nodes and path != last]
         for level in reversed(_levels(gone)):
             self._each(self._client.delete_async, level, may_fail=(NotEmptyError, NoNodeError))
+
         for level in _levels([path for path in nodes if path not in present]):
             self._each(lambda path: self._client.create_async(root + path, nodes[path].data, acl=acl), level)
+
         changed = [
             path for path in nodes if path in present and present[path].data != nodes[path].data and path != last
         ]
         self._each(lambda path: self._client.set_async(root + path, nodes[path].data), changed)
+
         if last in nodes:
             self._client.set(root + last, nodes[last].data)
         elif last:
             self._client.delete(root + last)
 
     def put(self, path: str, data: bytes) -> None:
-        """Write one node, which is made if it does not exist."""
+        """Write one node, creating it if it does not exist."""
         self._client.ensure_path(path.rpartition("/")[0] or "/")
         self._client.ensure_path(path, acl=self._acl(path))
         self._client.set(path, data)
 
     def _acl(self, path: str) -> Any:
-        """None: what others may read."""
+        """Return the ACL for a new node: only this login below the private path, and elsewhere None, for the
+        default.
+        """
         from kazoo.security import CREATOR_ALL_ACL
 
         return CREATOR_ALL_ACL if self._private and path.startswith(f"{self._private}/") else None
 
     def add(self, nodes: Nodes) -> None:
-        """Make nodes that do not exist, with their rights."""
+        """Create those of `nodes` that do not exist yet, with their saved ACLs."""
         from kazoo.security import ACL, Id
 
         def create(path: str) -> Any:
@@ -95,10 +105,11 @@ class ZooKeeper:
             self._each(create, level, may_fail=(NodeExistsError,))
 
     def give(self, roots: Sequence[str], logins: Sequence[str]) -> None:
-        """Let these logins of one user (user:password) own what any login of that user owns: in trees and above them,
-        and the nodes of a new ensemble, which the masters may have protected.
+        """Give `logins` the rights that any login of the same user has now, in place of those logins.
 
-        Ephemeral nodes are left out, as their sessions end before their login does.
+        Each login is `user:password`, and all have the same user. This covers the trees below `roots`, the nodes above
+        them, and the nodes of a new ensemble, which the masters may have protected. Ephemeral nodes are left out,
+        because their sessions end before their login is retired.
         """
         from kazoo.security import ACL, Id, make_digest_acl_credential
 
@@ -106,6 +117,7 @@ class ZooKeeper:
         ids = [Id("digest", make_digest_acl_credential(*login.split(":", 1))) for login in logins]
         paths = ["/", OWN, f"{OWN}/quota", *(path for root in roots for path in _above(root))]
         paths += [root + path for root in roots for path in self._read(root)]
+
         wanted = {}
         rights = self._each(self._client.get_acls_async, paths, may_fail=(NoNodeError, NoAuthError))
         for path, answer in zip(paths, rights, strict=True):
@@ -114,12 +126,14 @@ class ZooKeeper:
             given = {ACL(acl.perms, id) for acl in own for id in ids}
             if given != own:
                 wanted[path] = [*given, *(present - own)]
+
         self._each(lambda path: self._client.set_acls_async(path, wanted[path]), [*wanted], may_fail=(NoNodeError,))
 
     def children(self, path: str) -> list[str]:
         return [str(name) for name in self._client.get_children(path)]
 
     def _at_one_moment(self, roots: Sequence[str], *, without: Sequence[str] = (), acls: bool = False) -> list[Nodes]:
+        """Read trees, and then follow their changes until the copy matches one moment."""
         mirror = Mirror(self._client, roots, without=without, acls=acls)
         mirror.fill()
 
@@ -135,7 +149,7 @@ class ZooKeeper:
         return [mirror.tree(root) for root in roots]
 
     def _read(self, root: str) -> Nodes:
-        """The tree below a node, which need not be one moment's state."""
+        """Return the tree below a node. It may mix the states of different moments."""
         mirror = Mirror(self._client, [root])
         mirror.fill()
         return mirror.tree(root)
@@ -143,24 +157,25 @@ class ZooKeeper:
     def _each(
         self, ask: Callable[[str], Any], paths: Sequence[str], *, may_fail: tuple[type[KazooException], ...] = ()
     ) -> list[Any]:
+        """Make one asynchronous request for each path, and return the results. Errors in `may_fail` are tolerated."""
         return answers([(ask, path) for path in paths], may_fail=may_fail)
 
 
 @contextmanager
 def connected(cluster: Cluster) -> Iterator[ZooKeeper]:
-    """A session as Mesos and Marathon have it, with the cluster's credentials. Raises MesosctlError."""
+    """Open a ZooKeeper session with the credentials that Mesos and Marathon use. Raise MesosctlError on failure."""
     with session(cluster) as client:
         yield ZooKeeper(client, cluster.marathon.zk_path if zookeeper_logins(cluster) else "")
 
 
 def _above(path: str) -> list[str]:
-    """The nodes that a node is in, without the root."""
+    """Return the paths of a node's ancestors, without the root."""
     parts = path.strip("/").split("/")
     return ["/" + "/".join(parts[:depth]) for depth in range(1, len(parts))]
 
 
 def _levels(paths: Sequence[str]) -> list[list[str]]:
-    """Paths by depth, so that parents come before their children."""
+    """Group paths by their depth, so that parents come before their children."""
     by_depth: dict[int, list[str]] = {}
     for path in paths:
         by_depth.setdefault(path.count("/"), []).append(path)

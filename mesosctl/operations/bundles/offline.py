@@ -1,8 +1,11 @@
-"""Installs from a bundle on hosts that reach no package source.
+"""Installs software from an offline bundle on hosts that cannot reach any package source.
 
-A look at each host tells which of the bundle's packages and images it needs. These are uploaded, and become a package
-source of apt or dnf that is the only one for this run; the host's own sources stay as they are. Afterwards the uploaded
-files are deleted. See `mesosctl.distribution.offline`.
+A bundle is a file with OS packages, tarballs and Docker images (see `mesosctl.distribution.offline`). The files in it
+are called "members" or "parts". A "system" is an operating system and architecture for which it has packages.
+
+`BundleSource` first asks each host which of the packages and images it needs. Those are uploaded, and become the only
+package source of apt or dnf for this run. The host's own sources stay as they are. Afterwards the uploaded files are
+deleted.
 """
 
 from __future__ import annotations
@@ -43,45 +46,45 @@ from mesosctl.tasks.zookeeper.package import archive_file
 
 UPLOADS = f"{STATE_DIR}/upload"
 SOURCE = f"{STATE_DIR}/source"
-"""The package source on the host, while it is in use."""
+"""The directory on the host that serves as the package source, while it is in use."""
 MARK = f"{STATE_DIR}/offline"
-"""Exists on hosts that were installed from a bundle."""
+"""A file that exists on hosts that were installed from a bundle."""
 MIRROR = "point these hosts at a mirror of their repositories, and install the others with --bundle and --limit"
 ARCHIVE_SIZE = 32_000_000
-"""Bytes of an archive in which parts are sent."""
+"""The size in bytes at which an archive of parts is closed, and the next one begun."""
 
 
 @dataclass(slots=True)
 class HostNeeds:
-    """What a host needs of a bundle."""
+    """The parts of a bundle that one host needs."""
 
     system: TargetSystem
     packages: list[str] = field(default_factory=list)
-    """Files, with those of dependencies."""
+    """The package files to install, including those of dependencies."""
     images: list[BundledImage] = field(default_factory=list)
     """The images that are not on the host yet."""
     runs_images: bool = False
-    """Whether it has all images in the end."""
+    """Whether the host is to have all of the bundle's images in the end."""
     there: frozenset[str] = frozenset()
-    """Names of parts that an interrupted run has left there."""
+    """The names of the parts that an interrupted run has already uploaded."""
 
 
 class BundleSource:
-    """A bundle as the package source of runs.
+    """Makes a bundle the package source of an operation's runs.
 
-    The file is opened when something has to be installed: other commands do not need it.
+    The file is opened only when something has to be installed, so other commands work without it.
     """
 
     def __init__(self, path: Path) -> None:
         self.needs: dict[str, HostNeeds] = {}
-        """What the hosts of the latest run need; hosts on which nothing is installed are not in it."""
+        """What each host of the latest run needs. Hosts on which nothing is installed are not listed."""
         self.problems: dict[str, list[str]] = {}
-        """Why the bundle does not fit hosts of the latest run."""
+        """For each host of the latest run that the bundle does not fit, the reasons why."""
         self._path = path
         self._other_systems: dict[str, TargetSystem] = {}
-        """Systems of hosts that the bundle is not for."""
+        """The systems of hosts for which this bundle has no packages."""
         self._need_mirror: set[str] = set()
-        """Hosts with a system that no bundle is for."""
+        """The hosts with a system for which no bundle can be made."""
         self._conflicts = False
         """Whether dependencies cannot be resolved on a host."""
         self._verified: set[str] = set()
@@ -96,10 +99,11 @@ class BundleSource:
         return {system.folder: _Index(self.bundle, system) for system in self.bundle.manifest.systems}
 
     def provide_tarballs(self, cluster: Cluster) -> None:
-        """Bring the inventory's tarballs to the control machine. Raises RefusedError if the bundle lacks one."""
+        """Copy the inventory's tarballs from the bundle to the control machine. Raise RefusedError if it lacks one."""
         self._provide(cluster, tarball.declared(cluster))
 
     def _provide(self, cluster: Cluster, tarballs: Iterable[tarball.DeclaredTarball]) -> None:
+        """Extract the tarballs that would otherwise be downloaded, unless the control machine has them already."""
         for declared in tarballs:
             path, name = archive_file(cluster, declared.tarball), f"tarballs/{declared.tarball.sha256}"
             if path.exists() or not declared.tarball.is_remote:
@@ -112,8 +116,10 @@ class BundleSource:
                 shutil.copyfileobj(content, file)
 
     def gather_packages(self, run: Run, steps: Sequence[Step]) -> None:
-        """Find out what the run's hosts need for these steps. Raises RefusedError if the bundle lacks any of it, or if
-        a part that they need is damaged."""
+        """Find out what the run's hosts need for these steps, and stop if the bundle cannot supply it.
+
+        Raise RefusedError if the bundle lacks something, or if a needed part is damaged.
+        """
         self.survey(run, steps)
         if self.problems:
             hosts: dict[str, list[str]] = {}
@@ -121,13 +127,14 @@ class BundleSource:
                 for problem in problems:
                     hosts.setdefault(problem, []).append(host)
             raise self._unfit([f"{', '.join(names)}: {problem}" for problem, names in hosts.items()])
+
         if any("zookeeper_package" in step.stage.components for step in steps):
             self._provide(run.cluster, tarball.pinned_for_hosts(run.cluster, run.facts))
 
     def survey(self, run: Run, steps: Sequence[Step]) -> None:
-        """Find out what the run's hosts need for these steps, and which hosts the bundle does not fit.
+        """Ask the run's hosts what they need for these steps, and record the answers in `needs` and `problems`.
 
-        A host that fails drops out of the run. Raises RefusedError for a damaged bundle.
+        A host that fails drops out of the run. Raise RefusedError if the bundle is damaged.
         """
         self.needs, self.problems, self._other_systems, self._need_mirror = {}, {}, {}, set()
         self._conflicts = False
@@ -136,6 +143,7 @@ class BundleSource:
         if not installs and not any(wanted.values()):
             return
 
+        # The packages that a host needs depend on which Python the bundle offers for its system.
         for host in run.alive:
             own = requirements.of_host(run.facts[host.name])
             if system := self.bundle.system(own.os, own.architecture):
@@ -155,6 +163,7 @@ class BundleSource:
                 has = ", ".join(bundled_system.name for bundled_system in self.bundle.manifest.systems)
                 self.problems[host.name] = [f"it is for {has}, not {other.name}"]
                 return
+
             runs_images = installs and _runs_images(run.cluster, host, facts)
             images = self.bundle.manifest.images if runs_images else ()
             program = self._program(system, wanted[host.name], images)
@@ -171,7 +180,7 @@ class BundleSource:
             self._provide_runtimes(run)
 
     def finding(self, result: Problem) -> Problem:
-        """A result of the preflight check, where packages come from the bundle."""
+        """Return a result of the preflight check, replacing the one about package sources with one about the bundle."""
         if result.id != "package-source":
             return result
         [host] = result.hosts
@@ -186,13 +195,16 @@ class BundleSource:
         return replace(result, severity=Severity.OK, text="the bundle has all packages", fix="")
 
     def steps(self, steps: Sequence[Step]) -> list[Step]:
-        """The same steps with the bundle as package source, the upload before them and the images after them."""
+        """Return the steps with the bundle as their package source, preceded by the upload and followed by the
+        images.
+        """
         local_steps = [Step(step.stage, partial(_locally, step)) for step in steps]
         return [Step(PARTS, self._parts), *local_steps, Step(IMAGES, self._images)]
 
     def _program(
         self, system: TargetSystem, wanted: Sequence[tuple[str, Packages]], images: Sequence[BundledImage]
     ) -> str:
+        """Return the read-only sh program that reports which of the bundle's packages and images a host needs."""
         names = dict.fromkeys(name for _, item in wanted for name in item.names)
         look = {
             "manager": system.manager,
@@ -211,16 +223,19 @@ class BundleSource:
     def _read(
         self, host: Host, system: TargetSystem, wanted: Sequence[tuple[str, Packages]], answer: PrintedValues
     ) -> None:
+        """Parse the output of a host's survey program, and record what it needs and why the bundle may not fit."""
         files, unknown = self._indices[system.folder].resolve(answer)
         lacking = {
             title: absent for title, item in wanted if (absent := [name for name in item.names if name in unknown])
         }
+
         errors = list(dict.fromkeys([*answer.all("conflict"), *answer.all("error")]))
         if lacking:
             self.problems[host.name] = [f"it lacks {' '.join(names)} ({title})" for title, names in lacking.items()]
         elif errors:
             self.problems[host.name] = [f"its packages conflict with those on the host: {'; '.join(errors[:3])}"]
             self._conflicts |= bool(answer.all("conflict"))
+
         images = {image.name: image for image in self.bundle.manifest.images}
         self.needs[host.name] = HostNeeds(
             system,
@@ -230,6 +245,9 @@ class BundleSource:
         )
 
     def _provide_runtimes(self, run: Run) -> None:
+        """Take from the bundle the builds of mesosctl's runtime that fit the hosts' Pythons, so that nothing is
+        downloaded.
+        """
         for host in run.alive:
             facts = run.facts[host.name]
             platform = platform_of(host, facts) if runs_bundled(run.cluster, host, facts) else None
@@ -241,18 +259,20 @@ class BundleSource:
                         bundled.adopt(platform, run.cluster.state_dir / "bundles", archive, digest)
 
     def _verify(self, members: Iterable[str]) -> None:
-        """Raises RefusedError if a member is damaged. Each is read once."""
+        """Raise RefusedError if one of these members is damaged. Each member is checked only once."""
         new = set(members) - self._verified
         self.bundle.verify(sorted(new))
         self._verified |= new
 
     def _unfit(self, problems: Iterable[str]) -> RefusedError:
+        """Return the error for a bundle that does not fit the hosts, with the command that creates one that does."""
         manifest = self.bundle.manifest
         told = "\n".join(
             ["the bundle does not match the hosts; nothing was changed:", *(f"  - {it}" for it in problems)]
         )
         if self._need_mirror:
             return RefusedError(told, where=str(self._path), fix=MIRROR)
+
         systems = (*manifest.systems, *self._other_systems.values())
         options = [f" --os {system.os}" for system in systems]
         options += [" --repo FILE" for system in systems if system.manager == "dnf"]
@@ -260,11 +280,13 @@ class BundleSource:
             f" --package {name}" for system in systems for name in system.components.get(requirements.EXTRA, ())
         ]
         named = "".join(dict.fromkeys(options))
+
         hint = ", with --package NAME for each of these packages that is missing or too old" if self._conflicts else ""
         missing = {system.architecture for system in self._other_systems.values()}
         missing -= {system.architecture for system in manifest.systems}
         architecture = "".join(f" --arch {name}" for name in sorted(missing))
         images = "".join(f" --image {image.name}" for image in manifest.images)
+
         return RefusedError(
             told,
             where=str(self._path),
@@ -273,13 +295,16 @@ class BundleSource:
         )
 
     def _parts(self, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+        """Return the resource that uploads a host's parts of the bundle, and unpacks them into a package source."""
         needs = self.needs.get(host.name)
         if not needs or not (needs.packages or needs.images):
             return []
+
         members = _members(needs)
         sums = "".join(f"{self.bundle.manifest.files[member].sha256}  {_name(member)}\n" for member in members)
         index = self._indices[needs.system.folder].packed if needs.packages else ""
         state = hashlib.sha256((sums + index).encode()).hexdigest()
+
         size = sum(self.bundle.manifest.files[member].size for member in members)
         what = [plural(len(needs.packages), "package")] if needs.packages else []
         what += [plural(len(needs.images), "image")] if needs.images else []
@@ -303,7 +328,9 @@ class BundleSource:
         ]
 
     def _archives(self, members: Sequence[str]) -> Iterator[SentFile]:
-        """Members in archives of a moderate size: what has arrived need not be sent again after an interruption."""
+        """Yield the members in archives of a moderate size, so that an interrupted upload need not start from the
+        beginning.
+        """
         sizes = {member: self.bundle.manifest.files[member].size for member in members}
         group: list[str] = []
         for member in members:
@@ -316,9 +343,11 @@ class BundleSource:
                 group = []
 
     def _images(self, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+        """Return the resources that load the bundle's Docker images on a host, and then delete the uploaded files."""
         needs = self.needs.get(host.name)
         if not needs:
             return []
+
         resources: list[Resource] = []
         client = quote(facts.docker_engine.client or "docker")
         for image in self.bundle.manifest.images if needs.runs_images else ():
@@ -333,12 +362,17 @@ class BundleSource:
             )
             if cluster.tasks.image_retention:
                 resources.append(_never_pruned(client, image.name))
+
         tidy = f"rm -rf {SOURCE} {UPLOADS}/*.tar"
         return [*resources, Command(name="cleanup of uploaded files", check=f"[ ! -d {SOURCE} ]", apply=tidy)]
 
 
 def _never_pruned(client: str, image: str) -> Command:
-    """An agent may have pulled an image before it came in a bundle. It keeps those that have a tag from elsewhere."""
+    """Return the resource that gives an image an extra tag, so that the agent never deletes it.
+
+    The agent may have pulled the image before it came in a bundle. It keeps such an image only if that has a tag from
+    elsewhere.
+    """
     tag = f"mesosctl-bundle:{hashlib.sha256(image.encode()).hexdigest()[:12]}"
     inspect = f"{client} image inspect --format '{{{{.Id}}}}'"
     return Command(
@@ -349,7 +383,7 @@ def _never_pruned(client: str, image: str) -> Command:
 
 
 class _Index:
-    """The index of a system's packages."""
+    """The index of the packages that a bundle has for one system."""
 
     def __init__(self, bundle: OfflineBundle, system: TargetSystem) -> None:
         with bundle.open(f"{system.folder}/{system.index}") as content:
@@ -358,16 +392,20 @@ class _Index:
 
     @cached_property
     def packed(self) -> str:
-        """As `package_source` of offline.sh takes it."""
+        """The index, compressed and in base64, as `package_source` in offline.sh expects it."""
         return base64.b64encode(gzip.compress(self._text, mtime=0)).decode()
 
     def resolve(self, answer: PrintedValues) -> tuple[list[str], set[str]]:
-        """The files that a host's package manager would install, and the packages that it lacks and cannot find."""
+        """Return the files that a host's package manager would install, and the missing packages that the bundle
+        lacks.
+        """
         if self._system.manager == "dnf":
             table = "\n".join(answer.all("table"))
-            rpms = {rpm.file for rpm in dnf.transaction(table)}  # also those that would be removed
+            # This includes the packages that would be removed, which the next line filters out.
+            rpms = {rpm.file for rpm in dnf.transaction(table)}
             files = sorted(file for file in rpms if f"{self._system.folder}/{file}" in self._members)
             return files, set(answer.all("unknown"))
+
         missing = {name for names in answer.all("missing") for name in names.split()}
         files = [file for name in dict.fromkeys(answer.all("package")) for file in self._debs.get(name, ())]
         return files, missing - self._debs.keys()
@@ -384,20 +422,20 @@ class _Index:
 
 
 def _locally(step: Step, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """The resources of a step, its packages from the bundle."""
+    """Return a step's resources with the bundle as the source of their packages, and without added repositories."""
     resources = (item for item in step.resources(cluster, host, facts) if not adds_repository(item))
     return [replace(item, local_source=SOURCE) if isinstance(item, Packages) else item for item in resources]
 
 
 def adds_repository(item: Resource) -> bool:
-    """Whether a resource gives the host a repository or fetches its key. The host could reach neither."""
+    """Return whether a resource adds a package repository or fetches its key. An offline host could reach neither."""
     if isinstance(item, File):
         return item.path.startswith(("/etc/apt/sources.list.d/", "/etc/yum.repos.d/"))
     return isinstance(item, Command) and item.name.startswith("signing key of ")
 
 
 def _wanted(steps: Sequence[Step], cluster: Cluster, host: Host, facts: Facts) -> list[tuple[str, Packages]]:
-    """The packages that a host must have after these steps, each with the title of what needs it."""
+    """Return the packages that a host must have after these steps, each with the title of what needs it."""
     requested: list[tuple[str, Packages]] = []
     for step in steps:
         if step.stage.components:
@@ -409,15 +447,15 @@ def _wanted(steps: Sequence[Step], cluster: Cluster, host: Host, facts: Facts) -
 
 
 def _members(needs: HostNeeds) -> list[str]:
-    """The parts of a bundle that a host needs."""
+    """Return the paths, within the bundle, of the parts that a host needs."""
     return [*(f"{needs.system.folder}/{file}" for file in needs.packages), *(image.file for image in needs.images)]
 
 
 def _runs_images(cluster: Cluster, host: Host, facts: Facts) -> bool:
-    """Whether a host has a Docker engine for apps, or will have one."""
+    """Return whether a host has a Docker engine for apps, or will have one."""
     return host.has(Role.AGENT) and (docker_source(cluster, facts) != "none" or bool(facts.docker_engine.path))
 
 
 def _name(member: str) -> str:
-    """The name of a part on hosts."""
+    """Return the name that a part of the bundle has on the hosts."""
     return member.rpartition("/")[2]
