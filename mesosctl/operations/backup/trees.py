@@ -100,22 +100,22 @@ def read(zookeeper: ZooKeeper, cluster: Cluster) -> Data:
     name.
     """
     mesos, marathon = cluster.mesos.zk_path, cluster.marathon.zk_path
-    own = (OWN, mesos, marathon)
+    known_roots = (OWN, mesos, marathon)
 
     others: Nodes = {}
     foreign = []
     for name in sorted(zookeeper.children("/")):
-        if f"/{name}" in own:
+        if f"/{name}" in known_roots:
             continue
         try:
-            tree = zookeeper.copy(f"/{name}", without=own, acls=True)
+            tree = zookeeper.copy(f"/{name}", without=known_roots, acls=True)
         except ForeignError:
             foreign.append(name)
             continue
         others |= {f"/{name}{path}": node for path, node in tree.items()}
 
-    of_mesos, of_marathon = zookeeper.copy_together(mesos, marathon)
-    return Data(mesos=of_mesos, marathon=of_marathon, others=others, foreign=tuple(foreign))
+    mesos_nodes, marathon_nodes = zookeeper.copy_together(mesos, marathon)
+    return Data(mesos=mesos_nodes, marathon=marathon_nodes, others=others, foreign=tuple(foreign))
 
 
 def apps(data: Data) -> dict[str, str]:
@@ -141,7 +141,7 @@ def records(data: Data) -> dict[str, Any]:
 
 def record(data: Data, key: str) -> Any:
     """Return the bundled Marathon's value for one key, or None."""
-    return next((_decoded(node) for own, node in _values(data.marathon) if own == key), None)
+    return next((_decoded(node) for node_key, node in _values(data.marathon) if node_key == key), None)
 
 
 def with_records(data: Data, changes: Mapping[str, Any]) -> Nodes:
@@ -212,14 +212,15 @@ def lost(present: Data, backup: Data) -> Lost:
 
     A secret counts only if the backup has another value for it, because a restore keeps the other secrets.
     """
-    kept_apps, kept_settings, restored = apps(backup) | _jobs(backup), settings(backup), secrets(backup)
-    replaced = (
-        f"secret {name}" for name, value in sorted(secrets(present).items()) if restored.get(name, value) != value
-    )
-    return Lost(
-        tuple(id for id, version in sorted((apps(present) | _jobs(present)).items()) if kept_apps.get(id) != version),
-        (*(name for name, value in sorted(settings(present).items()) if kept_settings.get(name) != value), *replaced),
-    )
+    backup_apps, backup_settings, backup_secrets = apps(backup) | _jobs(backup), settings(backup), secrets(backup)
+    present_apps = apps(present) | _jobs(present)
+
+    lost_apps = [id for id, version in sorted(present_apps.items()) if backup_apps.get(id) != version]
+    lost_settings = [name for name, value in sorted(settings(present).items()) if backup_settings.get(name) != value]
+    for name, value in sorted(secrets(present).items()):
+        if backup_secrets.get(name, value) != value:
+            lost_settings.append(f"secret {name}")
+    return Lost(tuple(lost_apps), tuple(lost_settings))
 
 
 def names(data: Data) -> list[str]:
@@ -292,7 +293,8 @@ def damage(data: Data) -> str:
     for key, node in values.items():
         try:
             value: Any = _decoded(node)
-            if key.startswith(("app:", "pod:")) and "@" not in key and f"{key}@{value}" not in values:
+            points_to_version = key.startswith(("app:", "pod:")) and "@" not in key
+            if points_to_version and f"{key}@{value}" not in values:
                 return f"Marathon's state lacks the definition of {key}"
             if key.startswith(INSTANCE) and not {"app", "condition", "goal"} <= set(value):
                 return f"Marathon's record {key} is incomplete"
@@ -303,9 +305,9 @@ def damage(data: Data) -> str:
 
 def without_volumes(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> list[str]:
     """Return the backup's apps that have an instance whose volumes no agent of the cluster has."""
-    known = agents(present)
+    agent_ids = agents(present)
     resident = (instance for _, _, instance in instances(backup) if instance.get("reservation"))
-    return sorted({str(instance["app"][0]) for instance in resident if not stays(instance, known, on_agents)})
+    return sorted({str(instance["app"][0]) for instance in resident if not stays(instance, agent_ids, on_agents)})
 
 
 def write_masters(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, others: list[str]) -> None:
@@ -350,17 +352,17 @@ def masters(backup: Data, present: Data) -> Nodes:
     if REGISTRY not in backup.mesos:
         return {}
 
-    kept = {}
+    nodes = {}
     for path, node in backup.mesos.items():
         has_ended = _is_down(path, node) and not _is_down(path, present.mesos.get(path))
         if not _key(path).startswith((AGENT, RESTRICTION)) and not has_ended:
-            kept[path] = node
+            nodes[path] = node
 
     for path, node in present.mesos.items():
         if _key(path).startswith((AGENT, RESTRICTION, GONE)):
-            kept[path] = node
-            kept.setdefault(path.rpartition("/")[0], Znode())
-    return kept
+            nodes[path] = node
+            nodes.setdefault(path.rpartition("/")[0], Znode())
+    return nodes
 
 
 def _is_down(path: str, node: Znode | None) -> bool:
@@ -376,24 +378,24 @@ def marathon(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> No
     Instances whose agents or volumes are missing are left out, because Marathon would wait for them. Secrets that only
     the cluster has are kept, and so is its framework id if `choose_framework_id` picks that.
     """
-    known = agents(present)
-    kept = {}
+    agent_ids = agents(present)
+    nodes = {}
     for path, node in backup.marathon.items():
         key = _key(path)
-        is_stranded = key.startswith(INSTANCE) and not stays(_decoded(node), known, on_agents)
+        is_stranded = key.startswith(INSTANCE) and not stays(_decoded(node), agent_ids, on_agents)
         if key not in (HANDOVER, JOBS_CURRENT) and not is_stranded:
-            kept[path] = node
+            nodes[path] = node
 
-    restored = secrets(backup)
+    backup_secrets = secrets(backup)
     for path, node in present.marathon.items():
-        if _key(path).startswith(SECRET) and _key(path).removeprefix(SECRET) not in restored:
-            kept[path] = node
+        if _key(path).startswith(SECRET) and _key(path).removeprefix(SECRET) not in backup_secrets:
+            nodes[path] = node
             for parent in ("", REGISTRY, path.rpartition("/")[0]):
-                kept.setdefault(parent, Znode())
+                nodes.setdefault(parent, Znode())
 
     if framework_after(backup, present, on_agents) != framework_id(backup):
-        kept |= {path: node for path, node in present.marathon.items() if _key(path) == FRAMEWORK}
-    return kept
+        nodes |= {path: node for path, node in present.marathon.items() if _key(path) == FRAMEWORK}
+    return nodes
 
 
 def _values(nodes: Nodes) -> Iterator[tuple[str, Znode]]:

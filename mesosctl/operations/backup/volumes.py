@@ -64,8 +64,8 @@ def require_matches(apps: Collection[str], selection: Collection[str], place: st
     """Raise RefusedError if a name in `selection` matches none of `apps`, the apps that have volumes in `place`."""
     for name in selection:
         if name != "/" and not any(is_selected(app, [name]) for app in apps):
-            known = f"these have one: {some(sorted(set(apps)), 'in all')}" if apps else None
-            raise RefusedError(f"{place} has no volume of {absolute(name)}", fix=known)
+            hint = f"these have one: {some(sorted(set(apps)), 'in all')}" if apps else None
+            raise RefusedError(f"{place} has no volume of {absolute(name)}", fix=hint)
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,8 +145,8 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         require_matches([volume.app for volume in owned], self.selection, "the cluster")
 
         users = VolumeUsers.ask(context, measured_holdings(context))
-        silent = {agent.host for agent in users.holdings if agent.error}
-        on_agents = {volume.id: volume for volume in users.volumes() if volume.host not in silent}
+        unreachable_hosts = {agent.host for agent in users.holdings if agent.error}
+        on_agents = {volume.id: volume for volume in users.volumes() if volume.host not in unreachable_hosts}
         unavailable_apps = {volume.app for volume in owned if volume.id not in on_agents}
         selected = [volume for volume in owned if is_selected(volume.app, self.selection)]
         unsaved = self._being_restored(selected, users)
@@ -221,10 +221,10 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         """
         reader, passphrase = VolumeReader(context, copies_locally=plan.copies_locally), self.ask_passphrase()
         contents = plan.contents
-        not_back: InstanceNotBack | None = None
+        not_back_error: InstanceNotBack | None = None
 
         def add_volumes(writer: Writer) -> None:
-            nonlocal not_back
+            nonlocal not_back_error
             count = 0
             for instance in plan.instances:
                 try:
@@ -233,7 +233,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
                         _require_reachable(plan.available, context)
                     self._add_instance(instance, reader, writer, context)
                 except InstanceNotBack as error:
-                    not_back = error
+                    not_back_error = error
                     raise self._write_first_volumes(plan.contents, count, writer, passphrase) from None
                 count += len(instance.volumes)
 
@@ -242,20 +242,20 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         except _CutShort as cut:
             contents, kept = cut.contents, cut.kept
         except MesosctlError:
-            if not_back:
-                context.events.warn(not_back.what)
+            if not_back_error:
+                context.events.warn(not_back_error.what)
             context.events.warn("No backup was written" + (f"; {self.file} is unchanged" if plan.replaces else ""))
             raise
         self.written = record_written(self.file, contents, kept, reader.pauses)
 
-        if not_back is None:
+        if not_back_error is None:
             try:
                 reader.await_return()
             except InstanceNotBack as error:
-                not_back = error
+                not_back_error = error
         # A partial backup must be an error, because a nightly job looks only at the exit code.
-        if not_back or contents.unsaved:
-            raise partial.build_error(self.file, self.written, not_back)
+        if not_back_error or contents.unsaved:
+            raise partial.build_error(self.file, self.written, not_back_error)
         return self.written
 
     def _add_instance(
@@ -340,17 +340,17 @@ class SavedData:
 
         Each is filled as soon as it is stopped and has volumes. Raise MesosctlError if none becomes ready in time.
         """
-        progressed = time.monotonic()
+        last_progress = time.monotonic()
         with context.apis() as apis:
             residents = Residents(apis.marathon)
             while held := self._held(residents):
                 if placed := next((instance for instance in held if instance.stopped and instance.site), None):
                     self._fill(placed, context)
                     residents.release(placed.id, self.hold_reason)
-                    progressed = time.monotonic()
+                    last_progress = time.monotonic()
                     continue
                 is_stopping = any(instance.site for instance in held)
-                if time.monotonic() - progressed > (WAIT_SECONDS if is_stopping else PLACING_SECONDS):
+                if time.monotonic() - last_progress > (WAIT_SECONDS if is_stopping else PLACING_SECONDS):
                     raise _not_placed(held)
                 time.sleep(0.25)
 

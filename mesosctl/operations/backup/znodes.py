@@ -62,16 +62,17 @@ class ZooKeeper:
         acl = self._acl(f"{root}/")
         present = self._read(root)
 
-        gone = [root + path for path in present if path not in nodes and path != last]
-        for level in reversed(_levels(gone)):
+        obsolete = [root + path for path in present if path not in nodes and path != last]
+        for level in reversed(_levels(obsolete)):
             self._each(self._client.delete_async, level, may_fail=(NotEmptyError, NoNodeError))
 
         for level in _levels([path for path in nodes if path not in present]):
             self._each(lambda path: self._client.create_async(root + path, nodes[path].data, acl=acl), level)
 
-        changed = [
-            path for path in nodes if path in present and present[path].data != nodes[path].data and path != last
-        ]
+        changed: list[str] = []
+        for path, node in nodes.items():
+            if path != last and path in present and present[path].data != node.data:
+                changed.append(path)
         self._each(lambda path: self._client.set_async(root + path, nodes[path].data), changed)
 
         if last in nodes:
@@ -118,16 +119,16 @@ class ZooKeeper:
         paths = ["/", OWN, f"{OWN}/quota", *(path for root in roots for path in _above(root))]
         paths += [root + path for root in roots for path in self._read(root)]
 
-        wanted = {}
+        new_acls = {}
         rights = self._each(self._client.get_acls_async, paths, may_fail=(NoNodeError, NoAuthError))
         for path, answer in zip(paths, rights, strict=True):
             present = set(answer[0]) if answer else set()
-            own = {acl for acl in present if acl.id.scheme == "digest" and acl.id.id.startswith(f"{user}:")}
-            given = {ACL(acl.perms, id) for acl in own for id in ids}
-            if given != own:
-                wanted[path] = [*given, *(present - own)]
+            user_acls = {acl for acl in present if acl.id.scheme == "digest" and acl.id.id.startswith(f"{user}:")}
+            replacement_acls = {ACL(acl.perms, id) for acl in user_acls for id in ids}
+            if replacement_acls != user_acls:
+                new_acls[path] = [*replacement_acls, *(present - user_acls)]
 
-        self._each(lambda path: self._client.set_acls_async(path, wanted[path]), [*wanted], may_fail=(NoNodeError,))
+        self._each(lambda path: self._client.set_acls_async(path, new_acls[path]), [*new_acls], may_fail=(NoNodeError,))
 
     def children(self, path: str) -> list[str]:
         return [str(name) for name in self._client.get_children(path)]

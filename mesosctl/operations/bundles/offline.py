@@ -138,45 +138,45 @@ class BundleSource:
         """
         self.needs, self.problems, self._other_systems, self._need_mirror = {}, {}, {}, set()
         self._conflicts = False
-        installs = package_removals.SOFTWARE.name in (step.stage.name for step in steps)
-        wanted = {host.name: _wanted(steps, run.cluster, host, run.facts[host.name]) for host in run.alive}
-        if not installs and not any(wanted.values()):
+        installs_software = package_removals.SOFTWARE.name in (step.stage.name for step in steps)
+        required_packages = {host.name: _wanted(steps, run.cluster, host, run.facts[host.name]) for host in run.alive}
+        if not installs_software and not any(required_packages.values()):
             return
 
         # The packages that a host needs depend on which Python the bundle offers for its system.
         for host in run.alive:
-            own = requirements.of_host(run.facts[host.name])
-            if system := self.bundle.system(own.os, own.architecture):
+            host_system = requirements.of_host(run.facts[host.name])
+            if system := self.bundle.system(host_system.os, host_system.architecture):
                 run.facts[host.name] = replace(run.facts[host.name], offered_python=requirements.offered_python(system))
-                wanted[host.name] = _wanted(steps, run.cluster, host, run.facts[host.name])
+                required_packages[host.name] = _wanted(steps, run.cluster, host, run.facts[host.name])
 
         def work(host: Host) -> None:
             facts = run.facts[host.name]
-            other = requirements.of_host(facts)
-            system = self.bundle.system(other.os, other.architecture)
-            if not system or system.manager != other.manager:
-                if not requirements.is_supported(other):
-                    self.problems[host.name] = [f"there are no bundles for {other.name}"]
+            actual_system = requirements.of_host(facts)
+            system = self.bundle.system(actual_system.os, actual_system.architecture)
+            if not system or system.manager != actual_system.manager:
+                if not requirements.is_supported(actual_system):
+                    self.problems[host.name] = [f"there are no bundles for {actual_system.name}"]
                     self._need_mirror.add(host.name)
                     return
-                self._other_systems[other.name] = other
-                has = ", ".join(bundled_system.name for bundled_system in self.bundle.manifest.systems)
-                self.problems[host.name] = [f"it is for {has}, not {other.name}"]
+                self._other_systems[actual_system.name] = actual_system
+                bundle_systems = ", ".join(bundled_system.name for bundled_system in self.bundle.manifest.systems)
+                self.problems[host.name] = [f"it is for {bundle_systems}, not {actual_system.name}"]
                 return
 
-            runs_images = installs and _runs_images(run.cluster, host, facts)
+            runs_images = installs_software and _runs_images(run.cluster, host, facts)
             images = self.bundle.manifest.images if runs_images else ()
-            program = self._program(system, wanted[host.name], images)
+            program = self._program(system, required_packages[host.name], images)
             answer = ask_one(run, host, program, PrintedValues, timeout=run.options.host_timeout)
-            self._read(host, system, wanted[host.name], answer)
+            self._read(host, system, required_packages[host.name], answer)
             self.needs[host.name].runs_images = runs_images
             run.facts[host.name] = replace(facts, packages=package_removals.read(answer))
 
-        hosts = [host for host in run.alive if installs or wanted[host.name]]
+        hosts = [host for host in run.alive if installs_software or required_packages[host.name]]
         if self._indices:
             run.on_hosts(FACTS_STAGE, hosts, work, shown=False)
         self._verify(member for needs in self.needs.values() for member in _members(needs))
-        if installs:
+        if installs_software:
             self._provide_runtimes(run)
 
     def finding(self, result: Problem) -> Problem:
@@ -202,32 +202,33 @@ class BundleSource:
         return [Step(PARTS, self._parts), *local_steps, Step(IMAGES, self._images)]
 
     def _program(
-        self, system: TargetSystem, wanted: Sequence[tuple[str, Packages]], images: Sequence[BundledImage]
+        self, system: TargetSystem, required_packages: Sequence[tuple[str, Packages]], images: Sequence[BundledImage]
     ) -> str:
         """Return the read-only sh program that reports which of the bundle's packages and images a host needs."""
-        names = dict.fromkeys(name for _, item in wanted for name in item.names)
-        look = {
+        names = dict.fromkeys(name for _, item in required_packages for name in item.names)
+        variables = {
             "manager": system.manager,
             "index": self._indices[system.folder].packed,
-            "names": "\n".join(" ".join(item.names) for _, item in wanted),
+            "names": "\n".join(" ".join(item.names) for _, item in required_packages),
             "images": "\n".join(f"{image.name} {image.layers}" for image in images),
             "form": LAYERS,
             "source": SOURCE,
         }
         return (
             script("operations/bundles/offline.sh", {})
-            + script("operations/bundles/offline_look.sh", look)
+            + script("operations/bundles/offline_look.sh", variables)
             + script("operations/parts/package_removals.sh", {"manager": system.manager, "names": " ".join(names)})
         )
 
     def _read(
-        self, host: Host, system: TargetSystem, wanted: Sequence[tuple[str, Packages]], answer: PrintedValues
+        self, host: Host, system: TargetSystem, required_packages: Sequence[tuple[str, Packages]], answer: PrintedValues
     ) -> None:
         """Parse the output of a host's survey program, and record what it needs and why the bundle may not fit."""
         files, unknown = self._indices[system.folder].resolve(answer)
-        lacking = {
-            title: absent for title, item in wanted if (absent := [name for name in item.names if name in unknown])
-        }
+        lacking: dict[str, list[str]] = {}
+        for title, item in required_packages:
+            if absent := [name for name in item.names if name in unknown]:
+                lacking[title] = absent
 
         errors = list(dict.fromkeys([*answer.all("conflict"), *answer.all("error")]))
         if lacking:
@@ -251,8 +252,10 @@ class BundleSource:
         for host in run.alive:
             facts = run.facts[host.name]
             platform = platform_of(host, facts) if runs_bundled(run.cluster, host, facts) else None
-            for runtime in self.bundle.manifest.runtimes if platform else ():
-                if platform and bundled.is_for(platform, runtime.version, runtime.interpreter, runtime.architecture):
+            if not platform:
+                continue
+            for runtime in self.bundle.manifest.runtimes:
+                if bundled.is_for(platform, runtime.version, runtime.interpreter, runtime.architecture):
                     self._verify([runtime.file])
                     with self.bundle.open(runtime.file) as archive:
                         digest = self.bundle.manifest.files[runtime.file].sha256
@@ -267,11 +270,11 @@ class BundleSource:
     def _unfit(self, problems: Iterable[str]) -> RefusedError:
         """Return the error for a bundle that does not fit the hosts, with the command that creates one that does."""
         manifest = self.bundle.manifest
-        told = "\n".join(
-            ["the bundle does not match the hosts; nothing was changed:", *(f"  - {it}" for it in problems)]
+        message = "\n".join(
+            ["the bundle does not match the hosts; nothing was changed:", *(f"  - {problem}" for problem in problems)]
         )
         if self._need_mirror:
-            return RefusedError(told, where=str(self._path), fix=MIRROR)
+            return RefusedError(message, where=str(self._path), fix=MIRROR)
 
         systems = (*manifest.systems, *self._other_systems.values())
         options = [f" --os {system.os}" for system in systems]
@@ -279,19 +282,19 @@ class BundleSource:
         options += [
             f" --package {name}" for system in systems for name in system.components.get(requirements.EXTRA, ())
         ]
-        named = "".join(dict.fromkeys(options))
+        system_options = "".join(dict.fromkeys(options))
 
         hint = ", with --package NAME for each of these packages that is missing or too old" if self._conflicts else ""
-        missing = {system.architecture for system in self._other_systems.values()}
-        missing -= {system.architecture for system in manifest.systems}
-        architecture = "".join(f" --arch {name}" for name in sorted(missing))
+        missing_architectures = {system.architecture for system in self._other_systems.values()}
+        missing_architectures -= {system.architecture for system in manifest.systems}
+        architecture = "".join(f" --arch {name}" for name in sorted(missing_architectures))
         images = "".join(f" --image {image.name}" for image in manifest.images)
 
         return RefusedError(
-            told,
+            message,
             where=str(self._path),
             fix=f"make another one on a machine with internet{hint}:\n"
-            f"    mesosctl bundle create INVENTORY{named}{architecture}{images} -o {self._path.name}",
+            f"    mesosctl bundle create INVENTORY{system_options}{architecture}{images} -o {self._path.name}",
         )
 
     def _parts(self, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -303,11 +306,11 @@ class BundleSource:
         members = _members(needs)
         sums = "".join(f"{self.bundle.manifest.files[member].sha256}  {_name(member)}\n" for member in members)
         index = self._indices[needs.system.folder].packed if needs.packages else ""
-        state = hashlib.sha256((sums + index).encode()).hexdigest()
+        digest = hashlib.sha256((sums + index).encode()).hexdigest()
 
         size = sum(self.bundle.manifest.files[member].size for member in members)
-        what = [plural(len(needs.packages), "package")] if needs.packages else []
-        what += [plural(len(needs.images), "image")] if needs.images else []
+        descriptions = [plural(len(needs.packages), "package")] if needs.packages else []
+        descriptions += [plural(len(needs.images), "image")] if needs.images else []
         values = {
             "manager": needs.system.manager,
             "source": SOURCE,
@@ -315,12 +318,12 @@ class BundleSource:
             "sums": sums,
             "index": index,
             "mark": MARK,
-            "state": state,
+            "state": digest,
         }
         return [
             Delivery(
-                name=f"{' and '.join(what)} of the bundle ({size / 1e6:.0f} MB)",
-                check=f'[ "$(cat {SOURCE}/complete 2>/dev/null)" = {state} ]',
+                name=f"{' and '.join(descriptions)} of the bundle ({size / 1e6:.0f} MB)",
+                check=f'[ "$(cat {SOURCE}/complete 2>/dev/null)" = {digest} ]',
                 apply=script("operations/bundles/offline.sh", {})
                 + script("operations/bundles/offline_unpack.sh", values),
                 files=tuple(self._archives([member for member in members if _name(member) not in needs.there])),
@@ -363,8 +366,8 @@ class BundleSource:
             if cluster.tasks.image_retention:
                 resources.append(_never_pruned(client, image.name))
 
-        tidy = f"rm -rf {SOURCE} {UPLOADS}/*.tar"
-        return [*resources, Command(name="cleanup of uploaded files", check=f"[ ! -d {SOURCE} ]", apply=tidy)]
+        cleanup = f"rm -rf {SOURCE} {UPLOADS}/*.tar"
+        return [*resources, Command(name="cleanup of uploaded files", check=f"[ ! -d {SOURCE} ]", apply=cleanup)]
 
 
 def _never_pruned(client: str, image: str) -> Command:
