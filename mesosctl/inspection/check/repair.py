@@ -1,4 +1,8 @@
-"""The repairs of `check --fix`: results in, resources out. Nothing here can lose data or stop a service."""
+"""Plans the repairs that `mesosctl check --fix` makes for the problems that the check has found.
+
+A repair is a list of resources: desired states on a host, such as an installed package or a running service. This
+module only computes them, and the engine applies them. No repair can lose data or stop a service.
+"""
 
 from __future__ import annotations
 
@@ -21,22 +25,30 @@ STAGE = Stage("repair", "Repairs by check --fix", ())
 
 
 def step(cluster: Cluster, facts: Mapping[str, Facts], findings: Iterable[Problem]) -> Step | None:
-    """A step that repairs these findings as far as possible, or None."""
+    """Return a step that repairs as many of the findings as possible, or None if there is nothing to repair.
+
+    `facts` is keyed by host name. Hosts without facts are not repaired.
+    """
     repairs: dict[str, list[Resource]] = {}
     for finding in findings:
         if finding.severity is not Severity.OK and finding.id in _REPAIRS:
             for name in facts.keys() & finding.hosts:
                 resources = _REPAIRS[finding.id](cluster, cluster.host(name), facts[name])
                 repairs.setdefault(name, []).extend(resources)
+
     if not any(repairs.values()):
         return None
+
+    # Installing a package through the proxy may need the proxy's CA, so install that first.
     for name, resources in repairs.items():
         if cluster.proxy.ca and any(isinstance(resource, Packages) for resource in resources):
             resources[:0] = ca.resources(cluster, cluster.host(name), facts[name])
+
     return Step(STAGE, lambda cluster, host, facts: repairs.get(host.name, []))
 
 
 def _python(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resource that installs the runtime's Python, if the host's OS has a package for it."""
     python = python_of(facts)
     if not facts.package_manager or not python or not python.package:
         return []
@@ -44,11 +56,13 @@ def _python(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _time_sync(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources that start the host's time service, or install the usual one if it has none."""
     unit, _, state = facts.time_service.partition(" ")
     if facts.init != "systemd" or state == "active":
         return []
     if unit:
         return [Service(name=unit)]
+
     if facts.family not in TIME_SERVICES:
         return []
     package, unit = TIME_SERVICES[facts.family]
@@ -57,12 +71,15 @@ def _time_sync(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _names(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources for /etc/hosts, if the inventory lets mesosctl manage that file."""
     return hosts_file.resources(cluster, host, facts) if cluster.hosts_file else []
 
 
 def _selinux(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources that set the declared SELinux mode, if that is possible without a reboot."""
     if SelinuxMode.DISABLED in (facts.selinux, cluster.selinux):
-        return []  # needs a reboot
+        # Enabling or disabling SELinux needs a reboot.
+        return []
     return selinux.resources(cluster, host, facts)
 
 
@@ -73,4 +90,4 @@ _REPAIRS: Mapping[str, Callable[[Cluster, Host, Facts], list[Resource]]] = {
     "names": _names,
     "selinux": _selinux,
 }
-"""Repairs by the id of the check. A test compares them with the declared advice."""
+"""The repair for each id of a check. A test compares these ids with the advice that is declared for the problems."""

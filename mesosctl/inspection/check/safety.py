@@ -1,4 +1,8 @@
-"""The safety checks of `bootstrap` as a part of the preflight check."""
+"""Runs the safety checks of `bootstrap` as a part of `mesosctl check`, the preflight check.
+
+A safety check produces a *refusal*: a problem that stops `bootstrap` because it would lose data or cannot work. This
+module turns the refusals into findings, so that the operator learns about them before running `bootstrap`.
+"""
 
 from __future__ import annotations
 
@@ -17,21 +21,26 @@ from mesosctl.tasks.safety_checks import identity, machines
 def findings(
     cluster: Cluster, facts: Mapping[str, Facts], others: Sequence[Problem], unchecked: Mapping[str, Facts]
 ) -> Iterator[Problem]:
-    """A finding for each refusal and each host that it names; the hosts without one are in order.
+    """Yield a finding for each host that a refusal concerns, and an OK finding for each other host.
 
-    `others` are the findings of the other checks, `unchecked` the facts of hosts that are not checked themselves.
+    A refusal that concerns the whole cluster yields one finding, and then no host is reported as OK. `others` are the
+    findings of the other checks; errors among them are not repeated. `unchecked` has the facts of hosts that are not
+    being checked themselves.
     """
     errors = {(canonical(finding.id), finding.hosts) for finding in others if finding.severity is Severity.ERROR}
     everyone = {**unchecked, **facts}
-    # What the other checks would say about another cluster's hosts misleads.
+
+    # If a host belongs to another cluster or is listed twice, the other safety checks would give misleading advice.
     misleading = identity.refusals(cluster, everyone) or list(machines.listed_twice(cluster, everyone))
     refusals = misleading or safety_checks.refusals(cluster, facts, unchecked or None, in_steps=not unchecked)
+
     for refusal in refusals:
         override = f"; to do it anyway: mesosctl bootstrap --accept {refusal.id}" if refusal.may_be_accepted else ""
         places: list[tuple[str, ...]] = [(name,) for name in refusal.hosts]
         for hosts in places or [()]:
             if (refusal.id, hosts) not in errors:
                 yield replace(refusal, hosts=hosts, fix=refusal.fix + override)
+
     if all(refusal.hosts for refusal in refusals):
         for name in facts.keys() - {name for refusal in refusals for name in refusal.hosts}:
             yield Problem(SAFETY, (name,), "no safety check refuses bootstrap", severity=Severity.OK)

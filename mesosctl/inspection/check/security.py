@@ -1,4 +1,9 @@
-"""The preflight checks of what an app, an agent or a framework could do with what it finds in a cluster."""
+"""The part of `mesosctl check` that looks for weaknesses in a secured cluster (one with TLS and logins).
+
+It asks what a hostile app, agent or framework could do. There are three checks: keys of the inventory's `hardening`
+section that are off, hosts that run tasks next to servers, and credentials that agent hosts should not have. Each
+weakness, or *gap*, is a warning with a fix.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +20,7 @@ from mesosctl.support.text import host_list
 from mesosctl.tasks.mesos import logins
 
 _WIDTH = 60
-"""Characters of a list of names."""
+"""The most characters that a list of names takes in a message."""
 _OWNERS = "Persistent volumes follow their app's account; `mesosctl plan` names the apps that write to a hostPath"
 _hardening_gap = partial(Problem, "hardening-keys", (), severity=Severity.WARNING)
 _mixed_roles = partial(Problem, "mixed-roles", (), severity=Severity.WARNING)
@@ -23,9 +28,13 @@ _exposed_secret = partial(Problem, "agent-secrets", (), severity=Severity.WARNIN
 
 
 def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Findings for the cluster, if it is secured: in an open one, everybody is root on the agents anyway."""
+    """Yield the warnings of each of the three checks, or one OK finding for a check that has none.
+
+    Nothing is yielded for a cluster that is not secured, because there everybody can become root on the agents anyway.
+    """
     if not cluster.secure:
         return
+
     for check, gaps, otherwise in (
         ("hardening-keys", _options(cluster), "all options of `hardening` are on"),
         ("mixed-roles", _mixed_hosts(cluster), "no host runs both tasks and servers"),
@@ -35,14 +44,17 @@ def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _opt_in(key: str, value: str = "true") -> str:
+    """Return the advice to set a key of `hardening`."""
     return f"add `{key}: {value}` under `hardening` in the inventory, then run: mesosctl bootstrap"
 
 
 def _opt_in_with_task_user(hardening: Hardening, key: str) -> str:
+    """Return the advice to set a key that depends on `task_user`, and mention that key if it is missing."""
     return _opt_in(key) if hardening.task_user else f"{_opt_in(key)}; it needs `task_user`"
 
 
 def _separation_of_tasks(hardening: Hardening) -> Iterator[Problem]:
+    """Yield a gap for each key that would isolate tasks from the host or from other groups' apps, and is off."""
     if not hardening.no_new_privileges:
         message = "tasks can use setuid programs, and outlive their app through cron"
         yield _hardening_gap(message, _opt_in_with_task_user(hardening, "no_new_privileges"))
@@ -55,7 +67,7 @@ def _separation_of_tasks(hardening: Hardening) -> Iterator[Problem]:
 
 
 def _options(cluster: Cluster) -> Iterator[Problem]:
-    """One gap for each key of `hardening` that is off, or cannot have its full effect."""
+    """Yield a gap for each key of `hardening` that is off, or cannot have its full effect."""
     yield from _administrators(cluster)
     yield from _zookeeper_root(cluster)
     yield from _accounts_of_tasks(cluster)
@@ -69,6 +81,7 @@ def _options(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _administrators(cluster: Cluster) -> Iterator[Problem]:
+    """Yield a gap if the inventory declares Mesos credentials, but does not say which belong to administrators."""
     granted = cluster.mesos.authentication
     if cluster.hardening.admin_credentials is None and granted:
         admins = [name for name in granted.credentials if name != OPERATOR and logins.kind_of(cluster, name) == "admin"]
@@ -80,6 +93,7 @@ def _administrators(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _zookeeper_root(cluster: Cluster) -> Iterator[Problem]:
+    """Yield a gap if anonymous clients may be able to create nodes under ZooKeeper's root."""
     if cluster.with_role(Role.ZOOKEEPER):
         is_open = "ZooKeeper's root accepts anonymous writes, which can fill its memory"
         if not cluster.can(Capability.CLOSE_ZOOKEEPER_ROOT):
@@ -91,6 +105,7 @@ def _zookeeper_root(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _accounts_of_tasks(cluster: Cluster) -> Iterator[Problem]:
+    """Yield a gap if apps run as root by default, and one if all groups of apps share a Unix account."""
     hardening = cluster.hardening
     if not hardening.task_user and cluster.marathon.flags.get("mesos_user", "root") == "root":
         yield _hardening_gap(
@@ -102,6 +117,7 @@ def _accounts_of_tasks(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _node_key(cluster: Cluster) -> Iterator[Problem]:
+    """Yield a gap if the SSH key with which the masters log in to the other hosts allows more than is needed."""
     if not cluster.hardening.restrict_node_key:
         yield _hardening_gap(
             "the nodes' SSH key on the masters opens a root shell on every host", _opt_in("restrict_node_key")
@@ -114,6 +130,7 @@ def _node_key(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _mixed_hosts(cluster: Cluster) -> Iterator[Problem]:
+    """Yield a warning if an agent shares its host with ZooKeeper, a master or Marathon."""
     if mixed := [host.name for host in cluster.with_role(Role.AGENT) if host.is_server]:
         yield _mixed_roles(
             f"tasks run next to servers on {host_list(mixed, _WIDTH)}: root there controls the cluster",
@@ -122,14 +139,20 @@ def _mixed_hosts(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Yield a warning for each way in which an agent's host holds, or once held, more than its own credential.
+
+    The cases are a credential that all agents share, and servers' passwords that have not been rotated since.
+    """
     if not cluster.vault or not cluster.with_role(Role.AGENT):
         return
+
     if not logins.are_used(cluster):
         yield _exposed_secret(
             "agents of Apache Mesos share one credential, and store the administrators' passwords in clear text",
             "trust every agent host like a master (docs/security.md#apache-mesos-and-clusterd)",
         )
         return
+
     states = {name: host_facts.mesos.logins for name, host_facts in facts.items()}
     if not logins.agents_have_own(cluster):
         yield _exposed_secret(
@@ -148,6 +171,7 @@ def _agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator
             if can_roll_back
             else "run: mesosctl bootstrap",
         )
+
     if exposed := cluster.vault.exposed_to:
         yield _exposed_secret(
             f"{host_list(exposed, _WIDTH)} once held the current password of the operator or of ZooKeeper",

@@ -1,4 +1,8 @@
-"""Checks that the guide's start scripts can log in to a host. mesosctl itself does not need them."""
+"""The part of `mesosctl check` that tests whether Mesos' start scripts could log in to a host.
+
+Scripts such as mesos-start-cluster.sh, which the install guide uses, connect from a master to every host as root, with
+an SSH key that the cluster's nodes share. mesosctl itself does not need this login, so a problem is only a warning.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +15,7 @@ from mesosctl.problems import Problem
 
 
 def findings(view: HostView) -> Iterator[Problem]:
+    """Yield a warning if the host's sshd refuses the masters' login as root, and otherwise an OK finding."""
     if setting := obstacle(view.cluster, view.facts):
         yield view.warning(
             "start-scripts",
@@ -23,7 +28,7 @@ def findings(view: HostView) -> Iterator[Problem]:
 
 
 def obstacle(cluster: Cluster, facts: Facts) -> str:
-    """The setting of a host's sshd that refuses the nodes' key from one of the masters, "" if there is none."""
+    """Return the setting of a host's sshd that refuses the nodes' key from one of the masters, or "" if none does."""
     is_restricted = cluster.hardening.restrict_node_key
     masters = cluster.with_role(Role.MASTER)
     obstacles = (facts.root_login.obstacle(master.ip, has_forced_command=is_restricted) for master in masters)

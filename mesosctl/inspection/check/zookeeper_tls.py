@@ -1,4 +1,8 @@
-"""The preflight check that says which connections to ZooKeeper a secured cluster encrypts, and why others are plain."""
+"""The part of `mesosctl check` that reports which connections to ZooKeeper are encrypted.
+
+It applies only to a secured cluster (one with TLS and logins). If some connections are not encrypted, the finding says
+why, and what to do about it.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ PLAIN = "a password and ACLs protect the data, but connections are not encrypted
 
 
 def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """One finding for the cluster, if it is secured and a ZooKeeper host has answered."""
+    """Yield one finding for the whole cluster, provided that it is secured and a ZooKeeper host has answered."""
     if cluster.secure and any(host.name in facts for host in cluster.with_role(Role.ZOOKEEPER)):
         message, fix = _judge(cluster, facts)
         severity = Severity.WARNING if fix else Severity.OK
@@ -22,7 +26,7 @@ def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _judge(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, str]:
-    """The message, and the fix if something is not encrypted."""
+    """Return the finding's message and its fix. The first obstacle to TLS decides; without one, the fix is empty."""
     if own := tls.own_settings(cluster):
         return (
             f"mesosctl does not set up TLS for ZooKeeper, because zookeeper.settings has {', '.join(own)}",
@@ -35,6 +39,7 @@ def _judge(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, str]:
         )
     if not cluster.zookeeper.tls:
         return f"zookeeper.tls is off: {PLAIN}", "remove the key, then run: mesosctl bootstrap"
+
     servers = {
         host.name: facts[host.name].zookeeper for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts
     }
@@ -45,6 +50,7 @@ def _judge(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, str]:
     ]
     if behind:
         return f"ZooKeeper on {', '.join(behind)} does not require TLS from its peers yet", "run: mesosctl bootstrap"
+
     port = cluster.zookeeper.client_port
     if not cluster.can(Capability.ZOOKEEPER_TLS):
         return (

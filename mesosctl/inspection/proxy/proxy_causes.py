@@ -1,4 +1,8 @@
-"""The part of `doctor` about the proxy: whether it answers, and whether the running agents use it."""
+"""The part of `mesosctl doctor` that finds problems with the HTTP proxy.
+
+It reports hosts that cannot reach the proxy, and Mesos agents that still run with other proxy settings than the
+inventory declares.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,11 @@ from mesosctl.problems import Problem, merged
 
 
 def find(run: Run, agents: Mapping[str, AgentProxy]) -> list[Problem]:
-    """The causes on a run's hosts, whose facts must have the proxy's trials."""
+    """Return the proxy problems on a run's hosts. Equal problems of several hosts are merged.
+
+    The hosts' facts must include the results of the proxy test (`trials`). `agents` has the settings of the running
+    agents, by host name.
+    """
     return merged([*_unreachable(run), *_outdated(run, agents)]) if run.cluster.proxy.configured else []
 
 

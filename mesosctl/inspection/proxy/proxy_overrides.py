@@ -1,7 +1,10 @@
-"""Finds the settings that take precedence over the proxy of mesosctl, and say something else.
+"""Finds *overrides*: settings on a host that take precedence over mesosctl's proxy settings, and differ from them.
 
-The tools' own files are read. Variables can come from anywhere, so the real environments are asked for them as well.
-Such a file belongs to the operator, so it is named and never changed. Its credentials are compared, but not shown.
+One shell program reads the configuration files of the tools (apt, git, Docker, Maven and others). Variables can be set
+anywhere, so a second one reads the real environment of a login shell, an SSH command and a systemd unit.
+
+A file with an override belongs to the operator, so it is reported and never changed. Credentials in it are compared,
+but never shown.
 """
 
 from __future__ import annotations
@@ -25,14 +28,17 @@ from mesosctl.tasks.proxy import agent, maven_settings, package_managers, shells
 from mesosctl.tasks.proxy import docker as docker_proxy
 
 VARIABLE = re.compile(r"""(?:^|[\s"'=])(https?|ftp)_proxy ?= ?["']?([^\s"';]*)""", re.IGNORECASE)
+"""Matches an assignment such as `https_proxy=URL`, and captures the scheme and the value."""
 APT = re.compile(r'^Acquire::(https?|ftp)::Proxy "(.+)";$', re.IGNORECASE | re.MULTILINE)
+"""Matches a proxy setting of apt, and captures the scheme and the value."""
 READERS = {"profile": "login shells", "docker": "Docker", "maven": "Maven"}
-"""Tools that people know by another name."""
+"""How messages call a tool, where that differs from its key in the inventory."""
 ENVIRONMENTS = {"login": "login shells", "ssh": "SSH commands", "unit": "systemd's units"}
+"""How messages call each kind of environment that is examined."""
 
 
 def gather(run: Run) -> dict[str, list[ProxyOverride]]:
-    """The overrides on each host of a run."""
+    """Return the overrides on each host of a run that answered, by host name."""
     if not run.cluster.proxy.configured:
         return {}
     answers = ask(run, "proxy overrides", lambda host: program(run.cluster, host, with_environments=True))
@@ -40,7 +46,10 @@ def gather(run: Run) -> dict[str, list[ProxyOverride]]:
 
 
 def program(cluster: Cluster, host: Host, root: str = "", *, with_environments: bool = False) -> str:
-    """The program for a host whose files are below `root`."""
+    """Return the shell program that prints a host's other proxy settings. `root` is put before all paths.
+
+    With `with_environments`, it also prints the proxy variables that shells and systemd's units really get.
+    """
     switches = asdict(cluster.proxy.tools)
     switches["docker"] &= host.has(Role.AGENT)
     variables = {
@@ -51,6 +60,7 @@ def program(cluster: Cluster, host: Host, root: str = "", *, with_environments: 
         "apt_conf": package_managers.APT_CONF,
         "drop_in": docker_proxy.DROP_IN,
     }
+
     text = script("inspection/proxy/proxy_overrides.sh", variables)
     if with_environments and cluster.proxy.tools.profile:
         text += agent.functions() + script("inspection/proxy/proxy_environments.sh", {})
@@ -58,8 +68,12 @@ def program(cluster: Cluster, host: Host, root: str = "", *, with_environments: 
 
 
 def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
-    """The overrides in a host's answer, one for each file."""
+    """Return the settings in a host's answer that differ from the declared proxy, at most one for each file.
+
+    Those from configuration files come first. A variable follows only if its file has not been reported already.
+    """
     declared = {"http": proxy.http, "https": proxy.https, "ftp": proxy.ftp, "any": proxy.https or proxy.http}
+
     overrides = []
     for line in answer.all("override"):
         kind, content, path = line.split(" ", 2)
@@ -68,6 +82,7 @@ def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
             if ours and _normal(value) != _normal(ours):
                 overrides.append(_override("docker" if kind == "daemon.json" else kind, path, value, ours))
                 break
+
     of_environments: dict[str, ProxyOverride] = {}
     for line in answer.all("environment"):
         kind, content, path = [*line.split(" ", 2), ""][:3]
@@ -75,11 +90,12 @@ def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
         ours = with_login(proxy, declared.get(name.lower().removesuffix("_proxy")))
         if ours and _normal(value) != _normal(ours) and all(path != known.path for known in overrides):
             of_environments.setdefault(path or kind, _of_environment(kind, path, name, _instead(value, ours)))
+
     return [*overrides, *of_environments.values()]
 
 
 def _settings(kind: str, content: bytes) -> Iterator[tuple[str, str]]:
-    """The scheme and the proxy of each setting."""
+    """Yield the scheme and the proxy address of each setting in a file's content. `kind` selects the syntax."""
     text = content.decode(errors="replace")
     if kind == "apt":
         yield from APT.findall(text)
@@ -91,11 +107,12 @@ def _settings(kind: str, content: bytes) -> Iterator[tuple[str, str]]:
         yield from _maven(content)
     else:
         lines = (line.partition(" #")[0] for line in text.splitlines() if not re.match(r"\s*(#|;|alias )", line))
-        # What a shell computes is unknown.
+        # Skip values with `$`, because we cannot know what the shell expands them to.
         yield from (setting for line in lines for setting in VARIABLE.findall(line) if "$" not in setting[1])
 
 
 def _daemon_json(text: str) -> list[tuple[str, str]]:
+    """Return the scheme and the address of each proxy in Docker's daemon.json, or nothing if the file is invalid."""
     try:
         proxies = json.loads(text.removeprefix("\ufeff"))["proxies"]
         return [(scheme, str(value)) for scheme in ("http", "https") if (value := proxies.get(f"{scheme}-proxy"))]
@@ -104,7 +121,11 @@ def _daemon_json(text: str) -> list[tuple[str, str]]:
 
 
 def _maven(content: bytes) -> list[tuple[str, str]]:
-    """Other proxies that stand before ours. If the file has none of ours yet, they will be put first."""
+    """Return the scheme and the address of each proxy in Maven's settings.xml that is listed before mesosctl's.
+
+    Maven uses the first proxy for a scheme. If the file has none of mesosctl's yet, nothing is an override, because
+    mesosctl will insert its own first.
+    """
     try:
         proxies = maven_settings.active_proxies(content)
     except ElementTree.ParseError:
@@ -121,25 +142,31 @@ def _normal(address: str) -> str:
 
 
 def _instead(value: str, ours: str) -> str:
+    """Describe how a setting differs from the declared address, without revealing credentials."""
     if value.upper() in ("", "DIRECT", "FALSE"):
         return "no proxy"
     return "another login" if server(value) == server(ours) else server(value)
 
 
 def _of_environment(kind: str, path: str, variable: str, instead: str) -> ProxyOverride:
-    """`path` is "" if no file with that proxy was found."""
+    """Return the override for a variable in an environment. `path` is the file that sets it, or "" if none was
+    found.
+    """
     source = path or f"the variable {variable}"
     message = f"{source} overrides the inventory's proxy for {ENVIRONMENTS[kind]}: it sets {instead}"
+
     if kind != "unit":
         fix = f"remove the proxy settings from {'that file' if path else 'the start-up files of the shell'}"
     elif path:
         fix = "remove the proxy settings from that file, and run: systemctl daemon-reexec"
     else:
         fix = f"run on the host: systemctl unset-environment {variable}"
+
     return ProxyOverride(tool="profile", path=path, message=message, fix=fix)
 
 
 def _override(tool: str, path: str, value: str, ours: str) -> ProxyOverride:
+    """Return the override for a tool's configuration file that sets the proxy `value` in place of `expected`."""
     fix = "remove the proxy settings from that file"
     if tool == "docker":
         fix += ", then drain the host and restart Docker, which can end its containers"

@@ -1,4 +1,9 @@
-"""The proxy that mesosctl has last written to a host, which a run may be about to replace."""
+"""Parses the proxy settings that mesosctl last wrote to a host.
+
+Before a run replaces these settings, `operations/proxy_gate.py` compares them with the inventory's. The input is
+`ProxyFiles.settings` from the host's facts: the lines of mesosctl's files that contain a proxy's address, or the
+no_proxy list.
+"""
 
 from __future__ import annotations
 
@@ -14,23 +19,27 @@ _SETTING = re.compile(r"""\b(https?|ftp)(?:_proxy|::Proxy)[=:"' ]+(https?://[^\s
 
 
 def has_other_exceptions(cluster: Cluster, text: str) -> bool:
-    """Whether the host's login shells have another no_proxy than the declared one."""
+    """Return whether these lines give login shells a no_proxy list that differs from the declared one."""
     present = [line for line in text.splitlines() if line.startswith("export no_proxy=")]
     return present not in ([], [f"export no_proxy={sh(no_proxy.for_environment(cluster))}"])
 
 
 @functools.lru_cache(maxsize=16)  # most hosts have the same settings
 def read(text: str) -> Proxy:
-    """The addresses and the login in `ProxyFiles.settings`; none if the host has no proxy."""
+    """Return the proxy addresses and credentials in these lines. The result is empty if the host has no proxy."""
     urls: dict[str, ProxyUrl] = {}
     username = password = ""
-    for scheme, address in reversed(_SETTING.findall(text)):  # the first file has the last word
+    # Go backwards, so that the setting of the first file wins.
+    for scheme, address in reversed(_SETTING.findall(text)):
         try:
-            parts = urlsplit(address.replace("%%", "%"))  # systemd's escape
+            # systemd's files escape % as %%.
+            parts = urlsplit(address.replace("%%", "%"))
             urls[scheme.lower()] = ProxyUrl(parts.scheme, parts.hostname or "", parts.port or 80)
         except ValueError:
-            continue  # edited by hand
+            # Skip an address that was broken by a manual edit.
+            continue
         username, password = unquote(parts.username or ""), unquote(parts.password or "")
+
     return Proxy(
         http=urls.get("http"),
         https=urls.get("https"),

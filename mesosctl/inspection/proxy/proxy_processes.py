@@ -1,4 +1,9 @@
-"""The proxy that running agents and tasks really have. A process keeps the environment with which it started."""
+"""Finds out which proxy the running Mesos agents and their tasks really use.
+
+A process keeps the environment with which it was started. After the proxy has changed, agents and tasks may therefore
+still have the old variables. This module compares an agent's variables with the inventory, and a task's with those that
+its agent would give it now. A task is *outdated* if a restart would change its variables.
+"""
 
 from __future__ import annotations
 
@@ -22,26 +27,28 @@ from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.proxy import agent
 
 Variables = Mapping[str, str]
-"""Proxy variables in lower case. They hold the password."""
+"""The proxy variables of a process, by lower-case name. The values may contain the password."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TaskProxy:
+    """The proxy variables of a running task of Marathon."""
+
     app: str
     id: str
     in_docker: bool
     environments: Sequence[Variables] = field(repr=False)
-    """The distinct ones among the task's processes."""
+    """The distinct sets of variables among the task's processes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentProxy:
-    """The proxy on a host whose agent is running."""
+    """The proxy variables of a running agent, and of its tasks."""
 
     variables: Variables = field(repr=False)
-    """What the fetcher and a new command task get."""
+    """The variables that the fetcher and a new command task get."""
     containers: Variables = field(repr=False)
-    """What a new Docker task gets."""
+    """The variables that a new Docker task gets."""
     tasks: Sequence[TaskProxy] = ()
 
 
@@ -53,15 +60,17 @@ class OutdatedTask:
 
 
 def gather(run: Run, *, with_tasks: bool = False) -> dict[str, AgentProxy]:
-    """The running agents among the hosts of a run."""
-    # Apache's agent passes its environment to no task, so no restart would change a task's proxy.
+    """Return the proxy variables of each running agent among a run's hosts, by host name."""
+    # The agent of Apache Mesos does not pass its environment to tasks, so no restart would change a task's proxy.
     with_tasks = with_tasks and run.cluster.can(Capability.CONTAINER_PROXY)
+
     hosts, text = [host for host in run.alive if host.has(Role.AGENT)], program(with_tasks=with_tasks)
     answers = ask(run, "proxy of the agents", lambda host: text, hosts=hosts)
     return {host.name: running for host in hosts if host.name in answers and (running := read(answers[host.name]))}
 
 
 def program(*, with_tasks: bool = False) -> str:
+    """Return the shell program that prints the proxy variables of a host's agent, and optionally of its tasks."""
     variables = {
         "containers": agent.CONTAINERS,
         "release": CURRENT,
@@ -72,13 +81,16 @@ def program(*, with_tasks: bool = False) -> str:
 
 
 def read(answer: PrintedValues) -> AgentProxy | None:
-    """None if the host's agent is not running."""
+    """Parse a host's answer. Return None if its agent is not running."""
     if not answer.first("running"):
         return None
+
     by_task: dict[tuple[str, ...], list[Variables]] = defaultdict(list)
     for words in (line.split(" ") for line in answer.all("task")):
-        if len(words) >= 3:  # kind, app and task
+        # A line begins with the kind, the app and the task. The variables follow.
+        if len(words) >= 3:
             by_task[tuple(words[:3])].append(_variables(words[3:]))
+
     tasks = [
         TaskProxy(app=app, id=id, in_docker=kind == "container", environments=environments)
         for (kind, app, id), environments in by_task.items()
@@ -94,7 +106,7 @@ def _variables(assignments: Iterable[str]) -> Variables:
 
 
 def deviations(cluster: Cluster, running: AgentProxy) -> Iterator[str]:
-    """How the proxy of new tasks differs from the declared one, without any login."""
+    """Yield a sentence for each way in which new tasks would not get the declared proxy. Credentials are not shown."""
     declared, tools = dict(proxy_url.variables(cluster)), cluster.proxy.tools
     if tools.profile and (deviation := _deviation(running.variables, declared)):
         yield f"the running agent gives fetches and new tasks {deviation}"
@@ -103,6 +115,7 @@ def deviations(cluster: Cluster, running: AgentProxy) -> Iterator[str]:
 
 
 def _deviation(present: Variables, declared: Variables) -> str:
+    """Describe the first declared variable that is missing or different in `present`. Return "" if there is none."""
     for name, value in declared.items():
         actual = present.get(name, "")
         if not actual:
@@ -119,22 +132,28 @@ def _deviation(present: Variables, declared: Variables) -> str:
 
 
 def outdated_apps(agents: Iterable[AgentProxy], apis: ClusterApis) -> list[str]:
-    """The apps and pods to which a restart would give other proxy settings."""
+    """Return the ids of the apps and pods to which a restart would give other proxy settings.
+
+    Variables that an app's definition sets itself are ignored, so Marathon is asked for the definitions.
+    """
     suspects = [(task, running) for running in agents for task in running.tasks if _is_outdated(task, running)]
     if not suspects:
         return []
+
     own = _own_names_by_app(apis)
     if own is None:
-        return sorted({printable(task.app) for task, _ in suspects})  # better one too many
+        # Marathon does not answer. It is better to list one app too many than to miss one.
+        return sorted({printable(task.app) for task, _ in suspects})
     return sorted(
         {task.app for task, running in suspects if task.app in own and _is_outdated(task, running, own[task.app])}
     )
 
 
 def tasks_with_old_proxy(cluster: Cluster, agents: Mapping[str, AgentProxy]) -> list[OutdatedTask]:
-    """The tasks to which a restart would give another proxy or login.
+    """Return the tasks to which a restart would give another proxy or other credentials.
 
-    Their exceptions do not count, because those change with every host that joins or leaves.
+    Differences in no_proxy do not count, because that list changes with every host that joins or leaves. If Marathon
+    does not answer, tasks that set the variables in their own definition are included too.
     """
     suspects = [
         (host, task, running)
@@ -155,14 +174,17 @@ def tasks_with_old_proxy(cluster: Cluster, agents: Mapping[str, AgentProxy]) -> 
 
 
 def _has_old_proxy(task: TaskProxy, running: AgentProxy, own_names: Iterable[str] = ()) -> bool:
+    """Return whether a task is outdated in other variables than no_proxy and `own_names`."""
+    # Every no_proxy that mesosctl writes contains this DNS zone.
     is_ours = any(no_proxy.ZONES[-1] in variables.get("no_proxy", "") for variables in task.environments)
     if not (running.variables or running.containers or is_ours):
-        return False  # on a host without a proxy, the task's command may have set one
+        # The agent passes on no proxy, so the task's own command may have set these variables.
+        return False
     return _is_outdated(task, running, {*own_names, "no_proxy"})
 
 
 def _own_names_by_app(apis: ClusterApis) -> dict[str, set[str]] | None:
-    """None if Marathon does not answer."""
+    """Return the names of the variables that each app and pod defines, by id, or None if Marathon does not answer."""
     try:
         return {shown.id: _own_names(shown.spec) for shown in (*apis.marathon.apps(), *apis.marathon.pods())}
     except MesosctlError:
@@ -170,13 +192,13 @@ def _own_names_by_app(apis: ClusterApis) -> dict[str, set[str]] | None:
 
 
 def outdated_apps_of(cluster: Cluster, agents: Iterable[AgentProxy]) -> list[str]:
-    """The same for a caller that has no connection to the cluster's APIs."""
+    """Like `find_outdated_apps`, but open a connection to the cluster's APIs for this call."""
     with closing(ClusterApis(cluster, via_ssh=True)) as apis:
         return outdated_apps(agents, apis)
 
 
 def restart_advice(apps: Sequence[str]) -> str:
-    """What to tell the operator about `outdated_apps`."""
+    """Return the message that asks the operator to restart these outdated apps."""
     if len(apps) == 1:
         return f"{apps[0]} still runs with the previous proxy settings\n  → mesosctl app restart {apps[0]}"
     return (
@@ -186,10 +208,16 @@ def restart_advice(apps: Sequence[str]) -> str:
 
 
 def _is_outdated(task: TaskProxy, running: AgentProxy, own_names: Iterable[str] = ()) -> bool:
-    """One process with the current values is enough: a task may change the variables of its children."""
+    """Return whether a restart would change a task's proxy variables, apart from those in `own_names`.
+
+    The task counts as current if at least one of its processes has the current values, because a task may change the
+    variables of its children.
+    """
     current = running.containers if task.in_docker else running.variables
     if task.in_docker and not current and no_proxy.ZONES[-1] not in task.environments[0].get("no_proxy", ""):
-        return False  # whatever it has comes from its image or definition
+        # mesosctl has not set the container's variables. They come from its image or its definition.
+        return False
+
     own = {name.lower() if task.in_docker else name for name in own_names}
     return all(
         any(environment.get(name) != current.get(name) for name in {*environment, *current} - own)
@@ -198,6 +226,6 @@ def _is_outdated(task: TaskProxy, running: AgentProxy, own_names: Iterable[str] 
 
 
 def _own_names(definition: Spec) -> set[str]:
-    """The variables that an app, or a pod or its containers, set themselves."""
+    """Return the names of the variables that an app, or a pod and its containers, set in their definition."""
     parts = (definition, *definition.get("containers", ()))
     return {name for part in parts for name in part.get("env") or part.get("environment") or ()}

@@ -1,6 +1,8 @@
-"""What `proxy show` and `proxy test` find on the hosts, and whether that is as declared.
+"""Collects the results of `mesosctl proxy show` and `mesosctl proxy test`, and decides whether they pass.
 
-Both results are filled in step by step, so that an interrupted run still has something to show.
+`SettingsReview` is the result of `proxy show`, and `RoutesReview` that of `proxy test`. Both are filled in step by
+step, so that an interrupted run still has something to show. An *override* is a setting on a host that takes precedence
+over mesosctl's and differs from it.
 """
 
 from __future__ import annotations
@@ -18,7 +20,7 @@ from mesosctl.inspection.proxy.proxy_routes import Route
 
 @dataclass
 class SettingsReview:
-    """The settings that tools and running agents use, by host."""
+    """The proxy settings that tools and running agents use. Each field is keyed by host name."""
 
     agents: dict[str, proxy_processes.AgentProxy] = field(default_factory=dict)
     settings: dict[str, list[proxy_settings.ToolSetting]] = field(default_factory=dict)
@@ -31,16 +33,22 @@ class SettingsReview:
 
     @property
     def has_passed(self) -> bool:
+        """Whether every setting is as the inventory declares it, and none is overridden."""
         as_declared = all(setting.as_declared for settings in self.settings.values() for setting in settings)
         return as_declared and not any(self.overrides.values())
 
 
 @dataclass
 class RoutesReview:
-    """The routes that the installed tools take, and the proxy's answer to the login, by host."""
+    """Whether each tool connects directly or through the proxy, and whether the proxy accepts the credentials.
+
+    Each field is keyed by host name.
+    """
 
     tools_and_routes: dict[str, tuple[frozenset[str], list[Route]]] = field(default_factory=dict)
+    """The names of the installed tools, and the route that each takes to each tested address."""
     trials: dict[str, list[ProxyTrial]] = field(default_factory=dict)
+    """How each proxy answered a test request."""
     overrides: dict[str, list[ProxyOverride]] = field(default_factory=dict)
 
     def gather(self, run: Run, urls: Sequence[str]) -> None:
@@ -54,12 +62,14 @@ class RoutesReview:
 
     @property
     def has_passed(self) -> bool:
+        """Whether no tool takes a wrong route, no test request has failed, and no setting is overridden."""
         has_wrong_route = any(route.wrong for routes in self.routes.values() for route in routes)
         has_failed_trial = any(map(proxy_trial.has_failed, self.trials.values()))
         return not (has_wrong_route or has_failed_trial or any(self.overrides.values()))
 
 
 def checked_url(url: str) -> str:
+    """Return a URL to test, with `http://` added if it has no scheme. Raises UsageError if it cannot be tested."""
     parts = urlsplit(url if "://" in url else f"http://{url}/")
     if parts.scheme not in proxy_routes.PORTS or not parts.hostname or any(character.isspace() for character in url):
         raise UsageError(f"{url} cannot be tested", fix="use http://, https:// or git:// and a host")

@@ -1,7 +1,8 @@
-"""`proxy test`: whether each program on the hosts reaches each address directly or through the proxy.
+"""Finds out whether each program on the hosts reaches an address directly or through the proxy, for `proxy test`.
 
-Each tool's `RouteProbe` (`tasks/proxy/tool.py`) supplies the shell code that runs its program without a network. A
-program that cannot connect names the server that it tried to reach. If that is not the address's host, it is a proxy.
+A *probe* (`RouteProbe` in `tasks/proxy/tool.py`) is the shell code that runs one program, such as curl or apt, without
+a network. The program fails, and its error message shows which server it tried to reach. If that is not the host of the
+address, it is a proxy. The result is a `Route`, which also has the way that the inventory declares.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from mesosctl.tasks.proxy.tool import ProbePhase, ProxyTool, RouteProbe
 from mesosctl.tasks.proxy.tools import TOOLS
 
 EXTERNAL = ("http://example.com/", "https://example.com/")
-"""External addresses; nothing is sent there."""
+"""The external addresses that are tested by default. Nothing is sent to them."""
 
 PORTS = {"http": 80, "https": 443, "git": 9418}
 
@@ -44,10 +45,12 @@ NAMED = (
 
 
 class Way(StrEnum):
+    """How a program reaches an address."""
+
     DIRECT = "direct"
     PROXY = "proxy"
     UNKNOWN = "unknown"
-    """The tool did not say."""
+    """The program's output does not show the way."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -160,7 +163,10 @@ def _run_if_installed(probe: RouteProbe, statement: str) -> str:
 
 
 def _find_installed(answer: PrintedValues) -> frozenset[str]:
-    """Return the names of the probes whose programs a host has. It reports a command, or for a path the name."""
+    """Return the names of the probes whose programs a host has.
+
+    The host reports a probe's command, or the probe's name if the command is a path.
+    """
     reported = {word for word, _ in answer.pairs("tool")}
     return frozenset(probe.name for probe in list_probes() if reported & {probe.command, probe.name})
 
@@ -220,9 +226,10 @@ def _classify_proxy(proxy: str | None) -> tuple[Way, str]:
 
 
 def way_of(address: str, lines: Sequence[str]) -> tuple[Way, str]:
-    """Return the way and the proxy that a program's messages about an address reveal."""
+    """Return the way to an address, and the proxy or "", as shown by a program's messages in `lines`."""
     parts = urlsplit(address)
     target = (parts.hostname or "", parts.port or PORTS.get(parts.scheme, 0))
+
     if stated := _find_stated_way(lines):
         return stated
     if parts.scheme == "git":
@@ -252,6 +259,7 @@ def _find_stated_way(lines: Sequence[str]) -> tuple[Way, str] | None:
 
 
 def _compare_with_target(target: tuple[str, int], named: Mapping[str, str | None]) -> tuple[Way, str]:
+    """Return the way and the proxy, given the server that a message names. Any server but the target is a proxy."""
     host, port = (named["host"] or "").strip("[]"), int(named.get("port") or 0)
     if host.lower() == target[0] and port in (0, target[1]):
         return Way.DIRECT, ""
@@ -259,7 +267,10 @@ def _compare_with_target(target: tuple[str, int], named: Mapping[str, str | None
 
 
 def _find_git_way(host: str, lines: Sequence[str]) -> tuple[Way, str]:
-    """Return the route of git://: through a command of core.gitProxy, which git's trace names, or direct."""
+    """Return the way and the proxy command for a git:// address.
+
+    The way is a proxy if git's trace shows that it ran a command of core.gitProxy.
+    """
     for line in lines:
         if match := re.search(rf"run_command: (\S+) '?{re.escape(host)}'? \d+", line):
             return Way.PROXY, match[1]

@@ -1,7 +1,8 @@
-"""`proxy show`: the proxy settings that are in force on the hosts, next to those that the inventory declares.
+"""Reads the proxy settings that are in force on the hosts, and compares them with the inventory, for `proxy show`.
 
-Each tool's `SettingsReader` (`tasks/proxy/tool.py`) supplies the shell code that reads its settings, and their declared
-values. Credentials never appear: an address has `***` in their place.
+Each tool, such as apt or git, has a `SettingsReader` (`tasks/proxy/tool.py`). It supplies the shell code that prints
+the tool's settings, and computes the values that they should have. Credentials never appear in the results: an address
+has `***` in their place.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ class ToolSetting:
     declared: str
     """The declared value, "" if none is declared."""
     waits_for_restart: bool = False
-    """The tool's file is as declared, and only its list of nodes has changed since the tool started."""
+    """Whether the tool's file is correct, and the running tool merely has an older list of the cluster's nodes."""
 
     @property
     def as_declared(self) -> bool:
@@ -128,6 +129,7 @@ def _compare_agent_settings(cluster: Cluster, running: AgentProxy) -> Iterator[T
         ("containers", tools.containers, running.containers),
     ):
         wanted = dict(proxy_url.variables(cluster)) if is_on else {}
+
         for key in dict.fromkeys([*wanted, *present]):
             value, expected = _hide_login(present.get(key, "")), _hide_login(wanted.get(key, ""))
             if value == expected and present.get(key) != wanted.get(key):

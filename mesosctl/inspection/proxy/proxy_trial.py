@@ -1,7 +1,9 @@
-"""Tries the inventory's proxy and login from the hosts, whatever settings they have now.
+"""Tests from the hosts whether the inventory's proxy is reachable and accepts the inventory's credentials.
 
-The hosts ask the proxy for a name that cannot exist (RFC 2606). So nothing goes beyond the proxy and its name server,
-the trial needs no internet, and every answer is the proxy's own: even an error page shows that it took the login.
+The test, called a *trial* in the code, does not depend on the proxy settings that the hosts have now. Each host asks
+the proxy for a name that cannot exist (RFC 2606). So no request goes beyond the proxy and its name server, and the test
+needs no internet. Every answer comes from the proxy itself, and even an error page shows that it has accepted the
+credentials.
 """
 
 from __future__ import annotations
@@ -21,19 +23,24 @@ from mesosctl.tasks.common.proxy_url import login
 TARGET = "mesosctl.invalid"
 SECONDS = 15
 DOWNLOAD_FAILURES = ("package-download", "package-unknown")
-"""The causes of failures that a refused login can explain."""
+"""The ids of the failures that may really be caused by a proxy that refuses the credentials."""
 ADD_LOGIN = (
     "add the login to the inventory, as in: proxy: {http: URL, https: URL, username: NAME, password: env:VARIABLE}"
 )
-"""Shows the whole section, because the README's `proxy: URL` has no place for further keys."""
+"""This advice shows the whole section, because the README's short form `proxy: URL` has no place for more keys."""
 
 
 def gather(run: Run, hosts: Sequence[Host] | None = None, proxy: Proxy | None = None) -> dict[str, list[ProxyTrial]]:
-    """The trials of each host. One host goes first, and the others only if its login was not refused: a wrong password
-    from hundreds of hosts would lock the account. A `proxy` is tried instead of the inventory's."""
+    """Test the proxy from the hosts, and return the results by host name.
+
+    One host goes first. The others follow only if its credentials were not refused, because a wrong password from
+    hundreds of hosts would lock the account. By default, the inventory's proxy is tested from all reachable hosts of
+    the run.
+    """
     proxy = proxy or run.cluster.proxy
     if not proxy.configured:
         return {}
+
     hosts, text = run.alive if hosts is None else hosts, program(proxy)
     trials: dict[str, list[ProxyTrial]] = {}
     for batch in (hosts[:1], hosts[1:]):
@@ -44,16 +51,17 @@ def gather(run: Run, hosts: Sequence[Host] | None = None, proxy: Proxy | None = 
 
 
 def refused(trials: Sequence[ProxyTrial]) -> ProxyTrial | None:
+    """Return the first result in which a proxy refused the credentials, or None."""
     return next((trial for trial in trials if trial.result is TrialResult.REFUSED), None)
 
 
 def has_failed(trials: Sequence[ProxyTrial]) -> bool:
-    """Whether it is certain that a host cannot use one of its proxies."""
+    """Return whether these results prove that a host cannot use one of its proxies."""
     return any(trial.result in (TrialResult.REFUSED, TrialResult.UNREACHABLE) for trial in trials)
 
 
 def program(proxy: Proxy) -> str:
-    """The program for a host. It contains the password."""
+    """Return the shell program that sends the test requests. It contains the password."""
     text = script("inspection/proxy/proxy_trial.sh", {"seconds": str(SECONDS), "ca": "".join(proxy.authorities)})
     for number, url in enumerate(_urls(proxy)):
         call = f"try_proxy {number} {url.scheme} {shlex.quote(url.host)} {url.port}"
@@ -62,7 +70,10 @@ def program(proxy: Proxy) -> str:
 
 
 def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyTrial]:
-    """One trial for each proxy."""
+    """Parse a host's answer, and return one result for each proxy address.
+
+    If a proxy got two requests, the result that comes first in `TrialResult` counts.
+    """
     urls, order = _urls(proxy), list(TrialResult)
     by_proxy: dict[str, list[ProxyTrial]] = {}
     for number, said in answer.pairs("trial"):
@@ -76,17 +87,25 @@ def _urls(proxy: Proxy) -> list[ProxyUrl]:
 
 
 def _requests(proxy: Proxy, url: ProxyUrl) -> list[str]:
-    """Proxies have separate rules for plain requests and for tunnels."""
+    """Return the HTTP requests to send to the proxy at `url`: a GET, a CONNECT, or both, depending on its use.
+
+    Proxies have separate rules for plain requests and for tunnels.
+    """
     headers = "User-Agent: mesosctl\r\nConnection: close\r\n"
     if proxy.username:
         headers += f"Proxy-Authorization: Basic {base64.b64encode(login(proxy).encode()).decode()}\r\n"
+
     plain = f"GET http://{TARGET}/ HTTP/1.1\r\nHost: {TARGET}\r\n{headers}\r\n"
     tunnel = f"CONNECT {TARGET}:443 HTTP/1.1\r\nHost: {TARGET}:443\r\n{headers}\r\n"
     return [request for request, uses in ((plain, (proxy.http, proxy.ftp)), (tunnel, (proxy.https,))) if url in uses]
 
 
 def _trial(proxy: Proxy, url: ProxyUrl, status: str, detail: str) -> ProxyTrial:
-    """`detail` is an error, a missing program, or the methods of authentication that the proxy offers."""
+    """Turn the outcome of one request into a result, with a message and a fix.
+
+    `status` is an HTTP status, `missing` or `error`. `detail` is accordingly the authentication methods that the proxy
+    offers, the program that the host lacks, or the error.
+    """
     fix = ""
     match status:
         case "missing":
@@ -107,6 +126,7 @@ def _trial(proxy: Proxy, url: ProxyUrl, status: str, detail: str) -> ProxyTrial:
         case "401" | "407":
             result, message = TrialResult.REFUSED, f"the proxy requires a login ({url})"
             fix = ADD_LOGIN
+        # The test address does not exist, so these errors mean that the proxy let the request through.
         case _ if status.startswith("2") or status in ("404", "500", "502", "503", "504"):
             result = TrialResult.ACCEPTED
             message = f"the proxy {'accepted the login' if proxy.username else 'answers'} ({url})"
@@ -114,4 +134,5 @@ def _trial(proxy: Proxy, url: ProxyUrl, status: str, detail: str) -> ProxyTrial:
             result = TrialResult.FORBIDDEN
             message = f"the proxy answers ({url}), but forbids the test address {TARGET} with status {status}"
             message += "; that does not show whether the login is right" if proxy.username else ""
+
     return ProxyTrial(proxy=str(url), result=result, message=message, fix=fix)
