@@ -27,18 +27,20 @@ def findings(
     findings of the other checks; errors among them are not repeated. `unchecked` has the facts of hosts that are not
     being checked themselves.
     """
-    errors = {(canonical(finding.id), finding.hosts) for finding in others if finding.severity is Severity.ERROR}
-    everyone = {**unchecked, **facts}
+    reported_errors = {
+        (canonical(finding.id), finding.hosts) for finding in others if finding.severity is Severity.ERROR
+    }
+    all_facts = {**unchecked, **facts}
 
     # If a host belongs to another cluster or is listed twice, the other safety checks would give misleading advice.
-    misleading = identity.refusals(cluster, everyone) or list(machines.listed_twice(cluster, everyone))
-    refusals = misleading or safety_checks.refusals(cluster, facts, unchecked or None, in_steps=not unchecked)
+    identity_refusals = identity.refusals(cluster, all_facts) or list(machines.listed_twice(cluster, all_facts))
+    refusals = identity_refusals or safety_checks.refusals(cluster, facts, unchecked or None, in_steps=not unchecked)
 
     for refusal in refusals:
         override = f"; to do it anyway: mesosctl bootstrap --accept {refusal.id}" if refusal.may_be_accepted else ""
-        places: list[tuple[str, ...]] = [(name,) for name in refusal.hosts]
-        for hosts in places or [()]:
-            if (refusal.id, hosts) not in errors:
+        host_groups: list[tuple[str, ...]] = [(name,) for name in refusal.hosts]
+        for hosts in host_groups or [()]:
+            if (refusal.id, hosts) not in reported_errors:
                 yield replace(refusal, hosts=hosts, fix=refusal.fix + override)
 
     if all(refusal.hosts for refusal in refusals):

@@ -35,12 +35,12 @@ def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     if not cluster.secure:
         return
 
-    for check, gaps, otherwise in (
+    for check, gaps, ok_message in (
         ("hardening-keys", _options(cluster), "all options of `hardening` are on"),
         ("mixed-roles", _mixed_hosts(cluster), "no host runs both tasks and servers"),
         ("agent-secrets", _agent_credentials(cluster, facts), "agent-only hosts hold nothing but their own identity"),
     ):
-        yield from list(gaps) or [Problem(check, (), otherwise, severity=Severity.OK)]
+        yield from list(gaps) or [Problem(check, (), ok_message, severity=Severity.OK)]
 
 
 def _opt_in(key: str, value: str = "true") -> str:
@@ -82,9 +82,11 @@ def _options(cluster: Cluster) -> Iterator[Problem]:
 
 def _administrators(cluster: Cluster) -> Iterator[Problem]:
     """Yield a gap if the inventory declares Mesos credentials, but does not say which belong to administrators."""
-    granted = cluster.mesos.authentication
-    if cluster.hardening.admin_credentials is None and granted:
-        admins = [name for name in granted.credentials if name != OPERATOR and logins.kind_of(cluster, name) == "admin"]
+    authentication = cluster.mesos.authentication
+    if cluster.hardening.admin_credentials is None and authentication:
+        admins = [
+            name for name in authentication.credentials if name != OPERATOR and logins.kind_of(cluster, name) == "admin"
+        ]
         yield _hardening_gap(
             "every credential of mesos.authentication.credentials is an administrator's, even a framework's"
             + (f": {host_list(admins, _WIDTH)}" if admins else ""),
@@ -95,13 +97,13 @@ def _administrators(cluster: Cluster) -> Iterator[Problem]:
 def _zookeeper_root(cluster: Cluster) -> Iterator[Problem]:
     """Yield a gap if anonymous clients may be able to create nodes under ZooKeeper's root."""
     if cluster.with_role(Role.ZOOKEEPER):
-        is_open = "ZooKeeper's root accepts anonymous writes, which can fill its memory"
+        message = "ZooKeeper's root accepts anonymous writes, which can fill its memory"
         if not cluster.can(Capability.CLOSE_ZOOKEEPER_ROOT):
             yield _hardening_gap(
-                f"{is_open}, unless you have closed it", "see docs/security.md#apache-mesos-and-clusterd"
+                f"{message}, unless you have closed it", "see docs/security.md#apache-mesos-and-clusterd"
             )
         elif not cluster.hardening.protect_zookeeper_root:
-            yield _hardening_gap(is_open, _opt_in("protect_zookeeper_root"))
+            yield _hardening_gap(message, _opt_in("protect_zookeeper_root"))
 
 
 def _accounts_of_tasks(cluster: Cluster) -> Iterator[Problem]:
@@ -112,8 +114,8 @@ def _accounts_of_tasks(cluster: Cluster) -> Iterator[Problem]:
             "apps run as root unless they set `user`", f"{_opt_in('task_user', 'mesos-task')}. {_OWNERS}"
         )
     if not hardening.group_users and cluster.can(Capability.TASK_SEPARATION):
-        shared = "the commands of all groups share an account, and can read each other's secrets"
-        yield _hardening_gap(shared, f"{_opt_in_with_task_user(hardening, 'group_users')}. {_OWNERS}")
+        message = "the commands of all groups share an account, and can read each other's secrets"
+        yield _hardening_gap(message, f"{_opt_in_with_task_user(hardening, 'group_users')}. {_OWNERS}")
 
 
 def _node_key(cluster: Cluster) -> Iterator[Problem]:

@@ -27,9 +27,9 @@ def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 def _judge(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, str]:
     """Return the finding's message and its fix. The first obstacle to TLS decides; without one, the fix is empty."""
-    if own := tls.own_settings(cluster):
+    if custom_keys := tls.own_settings(cluster):
         return (
-            f"mesosctl does not set up TLS for ZooKeeper, because zookeeper.settings has {', '.join(own)}",
+            f"mesosctl does not set up TLS for ZooKeeper, because zookeeper.settings has {', '.join(custom_keys)}",
             "make sure that your settings encrypt the connections (docs/security.md#zookeeper)",
         )
     if version := tls.old_version(cluster, facts):
@@ -43,13 +43,16 @@ def _judge(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, str]:
     servers = {
         host.name: facts[host.name].zookeeper for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts
     }
-    behind = [
-        name
-        for name, server in servers.items()
-        if (server.ours or server.serves) and tls.configured(server) < TlsPhase.REQUIRED
-    ]
-    if behind:
-        return f"ZooKeeper on {', '.join(behind)} does not require TLS from its peers yet", "run: mesosctl bootstrap"
+    without_tls: list[str] = []
+    for name, server in servers.items():
+        has_zookeeper = server.ours or server.serves
+        if has_zookeeper and tls.configured(server) < TlsPhase.REQUIRED:
+            without_tls.append(name)
+    if without_tls:
+        return (
+            f"ZooKeeper on {', '.join(without_tls)} does not require TLS from its peers yet",
+            "run: mesosctl bootstrap",
+        )
 
     port = cluster.zookeeper.client_port
     if not cluster.can(Capability.ZOOKEEPER_TLS):

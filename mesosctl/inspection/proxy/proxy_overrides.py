@@ -78,20 +78,20 @@ def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
     for line in answer.all("override"):
         kind, content, path = line.split(" ", 2)
         for scheme, value in _settings(kind, base64.b64decode(content)):
-            ours = with_login(proxy, declared.get(scheme.lower()))
-            if ours and _normal(value) != _normal(ours):
-                overrides.append(_override("docker" if kind == "daemon.json" else kind, path, value, ours))
+            expected = with_login(proxy, declared.get(scheme.lower()))
+            if expected and _normal(value) != _normal(expected):
+                overrides.append(_override("docker" if kind == "daemon.json" else kind, path, value, expected))
                 break
 
-    of_environments: dict[str, ProxyOverride] = {}
+    from_environments: dict[str, ProxyOverride] = {}
     for line in answer.all("environment"):
         kind, content, path = [*line.split(" ", 2), ""][:3]
         name, _, value = base64.b64decode(content).decode(errors="replace").partition("=")
-        ours = with_login(proxy, declared.get(name.lower().removesuffix("_proxy")))
-        if ours and _normal(value) != _normal(ours) and all(path != known.path for known in overrides):
-            of_environments.setdefault(path or kind, _of_environment(kind, path, name, _instead(value, ours)))
+        expected = with_login(proxy, declared.get(name.lower().removesuffix("_proxy")))
+        if expected and _normal(value) != _normal(expected) and all(path != known.path for known in overrides):
+            from_environments.setdefault(path or kind, _of_environment(kind, path, name, _instead(value, expected)))
 
-    return [*overrides, *of_environments.values()]
+    return [*overrides, *from_environments.values()]
 
 
 def _settings(kind: str, content: bytes) -> Iterator[tuple[str, str]]:
@@ -141,19 +141,19 @@ def _normal(address: str) -> str:
     return unquote(address).removeprefix("http://").rstrip("/")
 
 
-def _instead(value: str, ours: str) -> str:
+def _instead(value: str, expected: str) -> str:
     """Describe how a setting differs from the declared address, without revealing credentials."""
     if value.upper() in ("", "DIRECT", "FALSE"):
         return "no proxy"
-    return "another login" if server(value) == server(ours) else server(value)
+    return "another login" if server(value) == server(expected) else server(value)
 
 
-def _of_environment(kind: str, path: str, variable: str, instead: str) -> ProxyOverride:
+def _of_environment(kind: str, path: str, variable: str, difference: str) -> ProxyOverride:
     """Return the override for a variable in an environment. `path` is the file that sets it, or "" if none was
     found.
     """
     source = path or f"the variable {variable}"
-    message = f"{source} overrides the inventory's proxy for {ENVIRONMENTS[kind]}: it sets {instead}"
+    message = f"{source} overrides the inventory's proxy for {ENVIRONMENTS[kind]}: it sets {difference}"
 
     if kind != "unit":
         fix = f"remove the proxy settings from {'that file' if path else 'the start-up files of the shell'}"
@@ -165,12 +165,14 @@ def _of_environment(kind: str, path: str, variable: str, instead: str) -> ProxyO
     return ProxyOverride(tool="profile", path=path, message=message, fix=fix)
 
 
-def _override(tool: str, path: str, value: str, ours: str) -> ProxyOverride:
+def _override(tool: str, path: str, value: str, expected: str) -> ProxyOverride:
     """Return the override for a tool's configuration file that sets the proxy `value` in place of `expected`."""
     fix = "remove the proxy settings from that file"
     if tool == "docker":
         fix += ", then drain the host and restart Docker, which can end its containers"
     elif tool == "maven":
         fix = "`mesosctl proxy set` puts the inventory's proxy first again"
-    message = f"{path} overrides the inventory's proxy for {READERS.get(tool, tool)}: it sets {_instead(value, ours)}"
+    message = (
+        f"{path} overrides the inventory's proxy for {READERS.get(tool, tool)}: it sets {_instead(value, expected)}"
+    )
     return ProxyOverride(tool=tool, path=path, message=message, fix=fix)

@@ -140,12 +140,16 @@ def outdated_apps(agents: Iterable[AgentProxy], apis: ClusterApis) -> list[str]:
     if not suspects:
         return []
 
-    own = _own_names_by_app(apis)
-    if own is None:
+    own_variables = _own_names_by_app(apis)
+    if own_variables is None:
         # Marathon does not answer. It is better to list one app too many than to miss one.
         return sorted({printable(task.app) for task, _ in suspects})
     return sorted(
-        {task.app for task, running in suspects if task.app in own and _is_outdated(task, running, own[task.app])}
+        {
+            task.app
+            for task, running in suspects
+            if task.app in own_variables and _is_outdated(task, running, own_variables[task.app])
+        }
     )
 
 
@@ -165,19 +169,22 @@ def tasks_with_old_proxy(cluster: Cluster, agents: Mapping[str, AgentProxy]) -> 
         return []
 
     with closing(ClusterApis(cluster, via_ssh=True)) as apis:
-        own = _own_names_by_app(apis)
-    return sorted(
-        OutdatedTask(app=printable(task.app), task=printable(task.id), host=host)
-        for host, task, running in suspects
-        if own is None or (task.app in own and _has_old_proxy(task, running, own[task.app]))
-    )
+        own_variables = _own_names_by_app(apis)
+
+    outdated: list[OutdatedTask] = []
+    for host, task, running in suspects:
+        if own_variables is None or (
+            task.app in own_variables and _has_old_proxy(task, running, own_variables[task.app])
+        ):
+            outdated.append(OutdatedTask(app=printable(task.app), task=printable(task.id), host=host))
+    return sorted(outdated)
 
 
 def _has_old_proxy(task: TaskProxy, running: AgentProxy, own_names: Iterable[str] = ()) -> bool:
     """Return whether a task is outdated in other variables than no_proxy and `own_names`."""
     # Every no_proxy that mesosctl writes contains this DNS zone.
-    is_ours = any(no_proxy.ZONES[-1] in variables.get("no_proxy", "") for variables in task.environments)
-    if not (running.variables or running.containers or is_ours):
+    set_by_mesosctl = any(no_proxy.ZONES[-1] in variables.get("no_proxy", "") for variables in task.environments)
+    if not (running.variables or running.containers or set_by_mesosctl):
         # The agent passes on no proxy, so the task's own command may have set these variables.
         return False
     return _is_outdated(task, running, {*own_names, "no_proxy"})
@@ -218,9 +225,9 @@ def _is_outdated(task: TaskProxy, running: AgentProxy, own_names: Iterable[str] 
         # mesosctl has not set the container's variables. They come from its image or its definition.
         return False
 
-    own = {name.lower() if task.in_docker else name for name in own_names}
+    ignored = {name.lower() if task.in_docker else name for name in own_names}
     return all(
-        any(environment.get(name) != current.get(name) for name in {*environment, *current} - own)
+        any(environment.get(name) != current.get(name) for name in {*environment, *current} - ignored)
         for environment in task.environments
     )
 

@@ -89,13 +89,13 @@ def list_probes() -> list[RouteProbe]:
     return sorted((probe for tool in TOOLS for probe in tool.probes), key=lambda probe: probe.position)
 
 
-def gather(run: Run, wanted: Sequence[str]) -> dict[str, tuple[frozenset[str], list[Route]]]:
+def gather(run: Run, urls: Sequence[str]) -> dict[str, tuple[frozenset[str], list[Route]]]:
     """Return the programs that each host has, and the route that each program takes to each address.
 
     Addresses with http:// are tried with git:// as well.
     """
-    web = [address for address in wanted if not address.startswith("git://")]
-    git = [re.sub("^http://", "git://", address) for address in wanted if not address.startswith("https://")]
+    web = [address for address in urls if not address.startswith("git://")]
+    git = [re.sub("^http://", "git://", address) for address in urls if not address.startswith("https://")]
     git = list(dict.fromkeys(git))
 
     text = build_program(web, git)

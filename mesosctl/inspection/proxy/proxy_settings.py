@@ -128,11 +128,11 @@ def _compare_agent_settings(cluster: Cluster, running: AgentProxy) -> Iterator[T
         ("agent", tools.profile, running.variables),
         ("containers", tools.containers, running.containers),
     ):
-        wanted = dict(proxy_url.variables(cluster)) if is_on else {}
+        declared = dict(proxy_url.variables(cluster)) if is_on else {}
 
-        for key in dict.fromkeys([*wanted, *present]):
-            value, expected = _hide_login(present.get(key, "")), _hide_login(wanted.get(key, ""))
-            if value == expected and present.get(key) != wanted.get(key):
+        for key in dict.fromkeys([*declared, *present]):
+            value, expected = _hide_login(present.get(key, "")), _hide_login(declared.get(key, ""))
+            if value == expected and present.get(key) != declared.get(key):
                 value += " (another login)"
             yield ToolSetting(tool=tool, key=key, value=value, declared=expected)
 

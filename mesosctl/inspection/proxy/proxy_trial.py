@@ -76,8 +76,8 @@ def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyTrial]:
     """
     urls, order = _urls(proxy), list(TrialResult)
     by_proxy: dict[str, list[ProxyTrial]] = {}
-    for number, said in answer.pairs("trial"):
-        status, _, detail = said.partition(" ")
+    for number, outcome in answer.pairs("trial"):
+        status, _, detail = outcome.partition(" ")
         by_proxy.setdefault(number, []).append(_trial(proxy, urls[int(number)], status, detail))
     return [min(trials, key=lambda trial: order.index(trial.result)) for trials in by_proxy.values()]
 
