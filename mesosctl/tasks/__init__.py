@@ -1,15 +1,17 @@
-"""The components that mesosctl manages, and the stages in which they are applied.
+"""The components that mesosctl sets up on hosts, and the stages in which it applies them.
 
-A component is a module with a pure function `resources(cluster, host, facts)`, which returns the desired state of a
-host and contacts none. A stage is finished on all its hosts before the next begins.
+A component is a part of the stack, such as ZooKeeper, or a setting of every host, such as the proxy. It is a module
+with a pure function `resources(cluster, host, facts)`. That returns the files, packages and services that the host
+should have, given what the host has reported about itself (`facts`), and contacts no host. A stage is a group of
+components that is finished on all hosts before the next stage begins.
 
-    the guide's chapters     proxy/, docker/, selinux.py, ssh/, mesos/, marathon/, zookeeper/
+    from the install guide   proxy/, docker/, selinux.py, ssh/, mesos/, marathon/, zookeeper/
     further services         ingress/, names/, monitoring/
     further host settings    firewall/, network/, packages/, system/
     protection of data       safety_checks/, record/, identity.py, earlier_releases/
 
-The rest describes components (`component.py`, `components.py`, `ports.py`, `status.py`, `sections/`), leaves out
-those that a host cannot run (`optional_roles.py`), or is shared by them (`common/`).
+`component.py`, `components.py`, `ports.py`, `status.py` and `sections/` describe the components. `optional_roles.py`
+leaves out those that a host cannot run, and `common/` has their shared helpers.
 """
 
 from __future__ import annotations
@@ -28,7 +30,7 @@ if TYPE_CHECKING:
 
 
 class ComponentModule(Protocol):
-    """What the module of every component has. Those that run as services are also described by a `Component`."""
+    """The interface of a component's module. A component that runs as a service also has a `Component`."""
 
     TITLE: str
 
@@ -39,25 +41,25 @@ class Effect(Enum):
     """What a run does to a component. Each effect has its own safety checks."""
 
     INSTALL = auto()
-    """Brings it to the state that the inventory declares."""
+    """The run brings the component to the state that the inventory declares."""
     START = auto()
-    """Starts or restarts it with the files that the host already has."""
+    """The run starts or restarts the component with the files that the host already has."""
     REMOVE = auto()
 
 
 @frozen()
 class Stage:
-    """Components that are applied together, in this order. `MODULES` says where most of them are."""
+    """A group of components that are applied together, in this order. `module_of` finds their modules."""
 
     name: str
     title: str
     components: tuple[str, ...]
     quorum_role: Role | None = None
-    """The role whose hosts are members of one voting service; they are restarted one at a time."""
+    """The role whose hosts form a quorum in this stage. They are restarted one at a time."""
     rolling_role: Role | None = None
-    """The role whose hosts are restarted one at a time, the leader last, although one of them is enough."""
+    """A role whose hosts need no quorum, but are still restarted one at a time, with the leader last."""
     canary: bool = False
-    """Of the hosts whose service restarts, one goes first, and the others only if its service comes up."""
+    """Whether one host restarts its service first, and the others follow only if that service comes up."""
 
 
 STAGES: tuple[Stage, ...] = (
@@ -90,7 +92,7 @@ COMPONENT_NAMES = tuple(name for stage in STAGES for name in stage.components)
 
 
 def stage(name: str) -> Stage:
-    """The stage of that name; KeyError when there is none."""
+    """Return the stage with this name, or raise KeyError."""
     for item in STAGES:
         if item.name == name:
             return item
@@ -127,15 +129,15 @@ MODULES = {
     "zookeeper_package": "zookeeper.package",
     "zookeeper_service": "zookeeper.service",
 }
-"""The modules that are not named like their component. Ansible playbooks use the names of the components."""
+"""The module of each component whose module has another name. Ansible playbooks use the components' names."""
 
 
 @functools.cache
 def module_of(name: str) -> ComponentModule:
-    """The module of the component with that name."""
+    """Import and return the module of the component with this name."""
     return cast(ComponentModule, importlib.import_module(f"{__name__}.{MODULES.get(name, name)}"))
 
 
 def resources_of(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """All resources of a stage on a host, in the order in which they are applied."""
+    """Return all resources of a stage on a host, in the order in which they are applied."""
     return [resource for name in stage.components for resource in module_of(name).resources(cluster, host, facts)]

@@ -1,9 +1,12 @@
-"""Describes a part of the stack that runs as a service: everything that the toolkit knows about it.
+"""`Component`, which describes a service that mesosctl manages, such as ZooKeeper, to all commands.
 
-Commands loop over `mesosctl.tasks.components.COMPONENTS` and name none of them. A new component is a module with a
-`Component`, its templates and its acceptance checks; `tests/unit/components/test_components.py` says what is missing.
-Its ports are in `mesosctl.tasks.ports` and its keys in `mesosctl.tasks.sections`, so that an inventory is validated
-without importing any component. A program of the bundled runtime is declared in `common/runtime_programs.py`.
+Commands such as `status`, `logs` and `reset` loop over `mesosctl.tasks.components.COMPONENTS`, and have no code for any
+particular service. To add one, write a module with a `Component`, its templates, and its checks for `mesosctl verify`.
+`tests/unit/components/test_components.py` reports what is still missing.
+
+A component's ports are in `mesosctl.tasks.ports` and its inventory keys in `mesosctl.tasks.sections`, so that an
+inventory can be validated without importing any component. If it runs a program of mesosctl's own ("bundled") runtime,
+that is declared in `common/runtime_programs.py`.
 """
 
 from __future__ import annotations
@@ -24,7 +27,7 @@ class Folders:
     """Directories of a component on its hosts."""
 
     data: tuple[str, ...] = ()
-    """Deleted by `reset --data`, otherwise kept."""
+    """The folders with its data. They are deleted by `reset --data`, and otherwise kept."""
     logs: tuple[str, ...] = ()
 
     @property
@@ -34,7 +37,10 @@ class Folders:
 
 @frozen(kw_only=True)
 class Entries:
-    """What a service writes into its folders, in the form of `Directory.entries`. Nothing else there is deleted."""
+    """Shell patterns for what a service writes into its folders, as in `Directory.entries`.
+
+    Nothing else in those folders is ever deleted.
+    """
 
     data: tuple[str, ...] = ()
     logs: tuple[str, ...] = ()
@@ -46,43 +52,48 @@ def _nothing(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 @frozen(kw_only=True)
 class Component:
-    """A part of the stack: a service on all hosts with a role."""
+    """A service that runs on all hosts with a role. Most fields are functions, because they depend on the cluster."""
 
     role: Role
     service: str
-    """Name of its unit or init script."""
+    """The name of its systemd unit or init script."""
     program: RuntimeProgram | None = None
-    """The program of the bundled runtime that the service runs, with its login; None if it runs other software."""
+    """The program of the bundled runtime that the service runs, or None if it runs other software."""
     may_restart_unattended: bool = False
-    """Whether its unit may restart on all hosts at once, as it does when the system upgrades a library by itself."""
+    """Whether the service may restart on all hosts at once, as happens when unattended upgrades replace a library."""
     title: str
     stage: str
     """The stage of `bootstrap` that starts it."""
     group: str
-    """Its group and its role in Ansible."""
+    """The name of its inventory group and of its role in Ansible."""
     folders: Callable[[Cluster, Host], Folders]
     entries: Entries
     folders_in_use: Callable[[Facts], Folders] = lambda facts: Folders()
-    """The folders in the host's present configuration, whatever the inventory declares now."""
+    """The folders in the host's current configuration, which may differ from those that the inventory declares."""
     memory_mb: Callable[[Cluster], int]
-    """Memory that it needs."""
+    """How much memory the service needs."""
     log: Callable[[Cluster], str]
-    """Path of its log file."""
+    """The path of its log file."""
     address: Callable[[Cluster, Host], str]
-    """URL (or host and port) at which clients reach it on a host."""
+    """The URL, or the host and port, at which clients reach the service on a host."""
     probe: Probe
+    """How `status` and `doctor` query the service and judge its health."""
     open_to_all: Callable[[Cluster, Host], str] = lambda cluster, host: ""
-    """What everyone who can connect to its first port may do without a password: "run commands as root". "" if
-    nothing can be changed that way."""
+    """What anyone who can connect to its first port may do without a password, such as "run commands as root".
+
+    The text is empty if nothing can be changed without a password.
+    """
     refusals: Callable[[Cluster, Host, Facts], Iterable[Problem]] = lambda cluster, host, facts: ()
-    """The reasons why a host cannot have what the component needs. Checked on every host."""
+    """The reasons why a host cannot provide what the component needs. This is called for every host."""
     removed_by: tuple[str, ...]
-    """The modules, by their names in `STAGES`, that remove it from a host which has lost the role. Ansible needs
-    them, because it no longer applies the component's own role there."""
+    """The names in `STAGES` of the modules that remove the service from a host which has lost the role.
+
+    Ansible needs these, because it no longer applies the component's own Ansible role to that host.
+    """
     rollback_loss: Callable[[Cluster], str] = lambda cluster: ""
-    """What users lose by a rollback to a release without it. "" if every release has it."""
+    """What users lose by rolling back to a release without this component, or "" if every release has it."""
     leftovers: Callable[[Cluster, Host, Facts], list[Resource]] = _nothing
-    """Files that former settings may have left on a host. `reset` removes them as well."""
+    """The files that earlier settings may have left on a host. `reset` removes them as well."""
     before_reset: Callable[[Facts], list[Resource]] = lambda facts: []
     """Resources that `reset` undoes first, while all services still run."""
     after_reset: Callable[[], list[Resource]] = list

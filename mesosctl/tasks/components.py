@@ -1,4 +1,7 @@
-"""The components of the stack, in the order in which their services start. They stop in the opposite one."""
+"""Lists the services that mesosctl manages, each described by a `Component`.
+
+`COMPONENTS` is in the order in which the services start. They stop in the opposite order.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ COMPONENTS: tuple[Component, ...] = (ZOOKEEPER, MASTER, NAMES, AGENT, MARATHON, 
 
 
 def open_ports(cluster: Cluster) -> dict[str, list[Port]]:
-    """The ports that accept changes without a password, by what everyone who can connect to them may do."""
+    """Return the ports that accept changes without a password, grouped by what anyone could do through them."""
     ports: dict[str, list[Port]] = {}
     for component in COMPONENTS:
         hosts = cluster.with_role(component.role)
@@ -27,13 +30,15 @@ def open_ports(cluster: Cluster) -> dict[str, list[Port]]:
 
 
 def of(host: Host) -> tuple[Component, ...]:
-    """The components of a host."""
+    """Return the components that run on a host."""
     return tuple(component for component in COMPONENTS if host.has(component.role))
 
 
 def removing_lost_roles(host: Host) -> list[str]:
-    """The modules that remove the components which a host does not have. Those that it also needs for another
-    component are left out: they have been applied with that one."""
+    """Return the names of the modules that remove the components which a host does not have.
+
+    A module that also belongs to one of the host's own components is left out, because it was applied with that one.
+    """
     by_role = {component.role: component.removed_by for component in COMPONENTS}
     applied = {name for component in of(host) for name in component.removed_by}
     return list(dict.fromkeys(name for role in Role for name in by_role[role] if name not in applied))

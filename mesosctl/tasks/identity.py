@@ -1,6 +1,10 @@
-"""The record by which a host knows its cluster. `safety_checks.identity` judges it.
+"""Writes the file on each host that says which cluster the host belongs to.
 
-It is not in the host's manifest, so the `reset` of a release that does not know it deletes it with the folder.
+This "record" has the cluster's name and id, the addresses of its ZooKeeper servers and masters, and the host's own
+addresses. `safety_checks.identity` reads it, and refuses a host that belongs to another cluster.
+
+The file is deliberately not in the host's manifest of managed files. So the `reset` of an earlier release, which does
+not know the file, deletes it together with mesosctl's state folder.
 """
 
 from __future__ import annotations
@@ -21,14 +25,18 @@ TITLE = "Identity"
 PATH = f"{STATE_DIR}/cluster"
 RESOURCE = "record of the cluster"
 SERVERS = frozenset({Role.ZOOKEEPER, Role.MASTER})
-"""The roles whose hosts hold what makes all hosts one cluster."""
+"""The roles of the hosts that define a cluster: hosts that share such a server are one cluster."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Nothing if the host has the record already: checking it again would cost every run a process."""
+    """Return a command that writes the host's record, or nothing if the facts show that it is up to date.
+
+    Checking it again on the host would cost an extra process in every run.
+    """
     record = record_of(cluster, host, facts)
     if record == facts.identity.record:
         return []
+
     text = f"printf '%s\\n' {' '.join(map(sh, _lines(record)))}"
     check, apply = f'[ "$(cat {PATH})" = "$({text})" ]', f"{text} >{PATH}.new && mv {PATH}.new {PATH}"
     return [Command(name=RESOURCE, check=check, apply=apply)]
@@ -49,15 +57,19 @@ def _lines(record: ClusterRecord) -> Iterator[str]:
 
 
 def removed() -> Resource:
-    """For `reset`."""
+    """Return the resource that `reset` reverts in order to delete the record. It is never applied."""
     return Command(name=RESOURCE, check=f"[ -e {PATH} ]", apply="false", revert=f"rm -f {PATH}")
 
 
 def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
-    """A host keeps its former addresses, because hosts that missed the change still know it by them."""
+    """Return the record that a host should have.
+
+    It keeps the host's former addresses, because hosts that missed the change still know it by those.
+    """
     addresses = tuple(sorted({host.address, host.entry, *own_addresses(facts)}))
     ids = cluster.origins.learned.zookeeper if host.roles & SERVERS else ZooKeeperIds()
-    # An id is only final once a server has stored it.
+
+    # A new cluster id is final only once a server has stored it. Until then, the host keeps the id that it has.
     own_id = facts.identity.record.id if facts.identity.record else ""
     cluster_id = cluster.record.id if cluster.record and cluster.record.revision else own_id
     return ClusterRecord(
@@ -71,9 +83,10 @@ def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
 
 
 def own_addresses(facts: Facts) -> set[str]:
-    """The addresses that a host has had, according to its record or, without one, its services."""
+    """Return the addresses that a host has had, from its record, or else from the configuration of its services."""
     if facts.identity.record:
         return set(facts.identity.record.addresses)
+
     master, agent, zookeeper = facts.mesos.master, facts.mesos.agent, facts.zookeeper
     own_id = zookeeper.directory(zookeeper.data_dir).myid
     addresses = {peer.address.strip("[]") for number, peer in zookeeper.peers.items() if str(number) == own_id}
@@ -83,7 +96,7 @@ def own_addresses(facts: Facts) -> set[str]:
 
 @once_per_cluster
 def servers(cluster: DeclaredCluster) -> tuple[Host, ...]:
-    """The ZooKeeper servers and masters."""
+    """Return the hosts that run ZooKeeper or a master."""
     return tuple(host for host in cluster.hosts if host.roles & SERVERS)
 
 

@@ -1,7 +1,8 @@
-"""Leaves out the optional roles that a host's system cannot run.
+"""Removes from each host the optional roles that its operating system cannot run.
 
 A role is optional if the host has it only by default, like the DNS names of an agent, or if the inventory lists it in
-`optional_roles`. Any other role that a host cannot run is refused by a safety check.
+`optional_roles`. Any other role that a host cannot run is refused by a safety check. This is one step of
+`resolve_cluster`, and it decides from the facts that the hosts have reported about themselves.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ _OLD_SYSTEM = "that needs systemd and HAProxy 2.4 (Debian 12, Ubuntu 22.04, RHEL
 def drop_unsupported_roles(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     """Return the cluster without the optional roles that their hosts cannot run, and with a note about each.
 
-    A host without facts keeps the result of the last run that reached it.
+    For a host without facts, the result of the last run that reached it is kept.
     """
     known = cluster.origins.learned
     unsupported: list[Unsupported] = []

@@ -1,4 +1,7 @@
-"""The ports of the cluster: those that a host needs, and the hosts that connect to them."""
+"""Lists the network ports of a cluster: those on which each host listens, and which hosts connect to them.
+
+Firewall rules, connectivity checks and the inventory's check for clashing ports are derived from these lists.
+"""
 
 from __future__ import annotations
 
@@ -14,10 +17,10 @@ from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
 
 ZOOKEEPER_SETTINGS = {"secureClientPort": "ZooKeeper's TLS clients", "metricsProvider.httpPort": "ZooKeeper's metrics"}
-"""Lines of zoo.cfg that open a port, with its purpose."""
+"""The settings of zoo.cfg that open a further port, each with a description of that port."""
 
 TASK_PORTS = "[31000-32000]"
-"""What an agent offers unless its resources say otherwise."""
+"""The ports that an agent offers to tasks, unless its resources set others."""
 
 _MESOS = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 _MONITORING = frozenset({Role.MONITORING})
@@ -26,31 +29,31 @@ _INGRESS = "mesos-ingress"
 
 @frozen()
 class Port:
-    """A port on which a host listens."""
+    """A port, or a range of ports, on which a host listens."""
 
     number: int
     what: str
-    """The name for users: `ZooKeeper's clients`."""
+    """How messages refer to the port, such as `ZooKeeper's clients`."""
     path: KeyPath
     """The key of the inventory that sets it."""
     program: str
     """The service that listens there."""
     callers: frozenset[Role] = frozenset()
-    """Roles whose hosts connect to it."""
+    """The roles of the hosts that connect to it."""
     for_users: bool = False
-    """Machines outside the cluster connect to it too."""
+    """Whether machines outside the cluster connect to it too."""
     last: int = 0
-    """The end of a range that begins with `number`."""
+    """For a range, its last port. The first is `number`."""
 
     @property
     def span(self) -> str:
-        """`5050`, or `31000-32000`."""
+        """The port or range as text, such as `5050` or `31000-32000`."""
         return f"{self.number}-{self.last}" if self.last > self.number else str(self.number)
 
 
 @once_per_cluster
 def of_role(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
-    """The ports of the hosts with a role. The first is the one for clients."""
+    """Return the ports on which the hosts with a role listen. The first is the one for clients."""
     match role:
         case Role.ZOOKEEPER:
             return tuple(_zookeeper(cluster))
@@ -68,6 +71,7 @@ def of_role(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
             )
         case Role.AGENT:
             path = ("mesos", "agent", "port")
+            # Marathon fetches logs directly from the agents, unless the masters can forward such requests.
             log_readers = set() if cluster.can(Capability.FORWARD_TO_AGENTS) else {Role.MARATHON}
             return (
                 Port(
@@ -82,7 +86,8 @@ def of_role(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
         case Role.MARATHON:
             number = cluster.marathon.client_port
             key = ("port",) if number == cluster.marathon.port else ("flags", "https_port")
-            callers = _MONITORING | {Role.MARATHON, Role.INGRESS}  # followers forward requests to the leader
+            # Marathons connect to each other, because followers forward requests to the leader.
+            callers = _MONITORING | {Role.MARATHON, Role.INGRESS}
             callers |= {Role.AGENT} if cluster.with_role(Role.NAMES) else set()
             return (
                 Port(number, "Marathon", path=("marathon", *key), program="marathon", callers=callers, for_users=True),
@@ -94,19 +99,23 @@ def of_role(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
                 Port(ingress.https_port, "the ingress' HTTPS", ("ingress", "https_port"), _INGRESS, for_users=True),
             )
         case Role.NAMES:
-            return ()  # it listens at addresses of its own, which no other host reaches
+            # The names service listens only on addresses of its own, which no other host can reach.
+            return ()
         case Role.MONITORING:
             return tuple(_monitoring(cluster))
 
 
 def _monitoring(cluster: DeclaredCluster) -> Iterator[Port]:
+    """Yield the port of Prometheus, and those of Alertmanager if any alerts are to be sent."""
     settings = cluster.settings(Monitoring)
     yield Port(
         settings.port, "Prometheus", path=("monitoring", "port"), program="mesos-prometheus", callers=_MONITORING
     )
     if not settings.alerts.has_receivers:
         return
+
     path, program = ("monitoring", "alerts"), "mesos-alertmanager"
+    # Alertmanagers talk to each other only over TLS.
     peers = _MONITORING if cluster.hardening.protect_monitoring and cluster.secure else frozenset()
     yield Port(settings.alerts.port, "Alertmanager", path=(*path, "port"), program=program, callers=peers)
     if peers and len(cluster.with_role(Role.MONITORING)) > 1:
@@ -135,7 +144,10 @@ def _zookeeper(cluster: DeclaredCluster) -> Iterator[Port]:
 
 
 def port_advice(service: str, key: str) -> str:
-    """What to do about another program on a service's port. `init` adds the ingress unasked, and it is optional."""
+    """Return advice for the case that another program uses a service's port. `key` is the port's inventory key.
+
+    For the ingress, it also suggests removing the role, which is optional and which `mesosctl init` adds by default.
+    """
     if service == _INGRESS:
         return f"stop that program, change {key}, or remove the role ingress from this host"
     return f"stop that program, or change {key}"
@@ -146,7 +158,10 @@ def is_port(text: str) -> bool:
 
 
 def listening(cluster: DeclaredCluster, host: Host) -> Iterator[Port]:
-    """The ports on which a host will listen, including sshd's, which the guide's start scripts use between nodes."""
+    """Yield the ports on which a host's services will listen.
+
+    These include the port of sshd, because the start scripts from the install guide use SSH between the hosts.
+    """
     yield Port(host.sshd_port, "sshd", path=("ssh", "port"), program="sshd", callers=frozenset({Role.MASTER}))
     for role in filter(host.has, Role):
         yield from of_role(cluster, role)
@@ -156,7 +171,7 @@ def listening(cluster: DeclaredCluster, host: Host) -> Iterator[Port]:
 
 
 def of_tasks(cluster: Cluster, host: Host) -> Iterator[Port]:
-    """The ranges that a host's agent offers to tasks. Marathon connects to them for its health checks."""
+    """Yield the ranges of ports that a host's agent offers to tasks. Marathon's health checks connect to them."""
     if not host.has(Role.AGENT):
         return
     resources = cluster.agent(host).resources
@@ -167,22 +182,25 @@ def of_tasks(cluster: Cluster, host: Host) -> Iterator[Port]:
 
 
 def of_apps(cluster: Cluster, host: Host) -> Iterator[Port]:
-    """The ranges in which a host's ingress serves apps."""
+    """Yield the ranges of service ports at which a host's ingress serves apps."""
     for first, last in cluster.settings(Ingress).ranges if host.has(Role.INGRESS) else ():
         yield Port(first, "the service ports", ("ingress", "service_ports"), _INGRESS, for_users=True, last=last)
 
 
 def incoming(cluster: Cluster, host: Host) -> list[Port]:
-    """All ports at which a host may accept connections."""
+    """Return all ports at which a host may accept connections."""
     return [*listening(cluster, host), *of_tasks(cluster, host), *of_apps(cluster, host)]
 
 
 def calls(cluster: Cluster, host: Host) -> Iterator[tuple[Host, Port]]:
-    """The ports of other hosts that this host connects to."""
+    """Yield (other host, port) for each port of another host that this host connects to."""
     return ((other, port) for other, port in _called_by(cluster, host.roles) if other is not host)
 
 
 @once_per_cluster
 def _called_by(cluster: Cluster, roles: frozenset[Role]) -> tuple[tuple[Host, Port], ...]:
-    """The ports that hosts with these roles connect to. For an agent they are few, however many agents there are."""
+    """Return (host, port) for each port in the cluster that hosts with these roles connect to.
+
+    The result is cached for each set of roles. For agents it is short, however many agents there are.
+    """
     return tuple((host, port) for host in cluster.hosts for port in incoming(cluster, host) if port.callers & roles)

@@ -1,12 +1,14 @@
-"""The guide's chapter "Selinux": sets the present mode and the mode after a reboot, and never reboots a host.
+"""Sets a host's SELinux mode, both now and for the next boot, as the inventory's key `selinux` says.
 
-setenforce(8) neither persists nor disables. The configuration file counts from the next boot on, and from RHEL 9 on
-only the kernel's `selinux=0` disables (selinux(8)). Hosts without SELinux are left alone.
+This is the chapter "Selinux" of the install guide. It never reboots a host, and leaves hosts without SELinux alone.
+setenforce(8) changes only the running mode, and cannot disable SELinux. The configuration file takes effect at the next
+boot. From RHEL 9 on, only the kernel argument `selinux=0` disables SELinux (see selinux(8)).
 
-The default mode only serves to keep SELinux out of the way, so it leaves a disabled SELinux disabled.
+If the inventory sets no mode, the default only serves to keep SELinux out of the way, so a disabled SELinux stays
+disabled.
 
 Files that are written while SELinux is disabled have no label, and in enforcing mode programs may not read them. If
-such a host boots directly into enforcing mode, nobody can log in. So it takes a step in permissive mode.
+such a host booted directly into enforcing mode, nobody could log in. So it first boots into permissive mode.
 """
 
 from __future__ import annotations
@@ -22,10 +24,11 @@ TITLE = "SELinux"
 CONFIG = "/etc/selinux/config"
 LABEL_ALL = "touch /.autorelabel"
 KERNEL_ARGUMENT_SINCE = 9
-"""The release of the RHEL family from which on the configuration file alone no longer disables SELinux."""
+"""The first release of the RHEL family in which the configuration file alone no longer disables SELinux."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources that set the running mode and the boot mode, with a note if a reboot is needed."""
     mode = cluster.selinux
     if is_left_alone(cluster, facts):
         return []
@@ -54,12 +57,16 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def is_left_alone(cluster: Cluster, facts: Facts) -> bool:
+    """Return whether mesosctl changes nothing about SELinux on a host: it is absent, unmanaged or stays disabled."""
     is_managed = cluster.selinux is not SelinuxMode.UNMANAGED and facts.selinux != "absent"
     return not is_managed or _stays_disabled(cluster, facts.selinux)
 
 
 def leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """For `reset`: the configured mode where `resources` no longer sets it. An earlier run may have changed it."""
+    """Return the line of the configuration file for `reset` to restore, if `resources` no longer includes it.
+
+    An earlier run may have changed that line.
+    """
     is_still_set = any(isinstance(item, SettingLine) for item in resources(cluster, host, facts))
     if is_still_set or not facts.selinux_config:
         return []
@@ -67,12 +74,12 @@ def leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _stays_disabled(cluster: Cluster, present_mode: str) -> bool:
-    """Only a mode that the inventory states turns SELinux on. The default does not."""
+    """Return whether SELinux is disabled and the inventory sets no mode. Only an explicit mode turns it on."""
     return cluster.origins.omits_selinux and present_mode == SelinuxMode.DISABLED
 
 
 def _set_running_mode(mode: SelinuxMode) -> Command:
-    """The guide's `setenforce`."""
+    """Return the command that runs `setenforce`."""
     enforce = "1" if mode is SelinuxMode.ENFORCING else "0"
     apply = f"setenforce {enforce}"
 
@@ -97,7 +104,7 @@ def _needs_kernel_argument(facts: Facts) -> bool:
 
 
 def _kernel_argument(*, wants_disabled: bool) -> Command:
-    """`selinux=0` for every kernel that the boot loader knows, or for none. Does nothing without grubby."""
+    """Return the command that adds `selinux=0` to all kernels, or removes it. It does nothing without grubby."""
     lacks_grubby = "! command -v grubby >/dev/null"
     list_arguments = "grubby --info=ALL | grep '^args='"
     remove = "grubby --update-kernel=ALL --remove-args=selinux=0"

@@ -1,4 +1,9 @@
-"""The data classes in which components report their status: on each host, and in the whole cluster."""
+"""The types through which each component, such as ZooKeeper, takes part in `mesosctl status` and `doctor`.
+
+A component provides a `Probe`. The probe's shell commands run on each host, and their output is parsed into a
+`Standing`, which is what the service on that host says about itself. From the standings of all hosts, the probe then
+derives the component's `Health` in the whole cluster. That is shown as a `Description`, one line of the summary.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +26,7 @@ class RoleState(StrEnum):
     """The part that a service plays in the cluster. The values are the words in the column MODE of `status`."""
 
     NONE = "none"
-    """It does not do its work, or reports something that is not known to mean that it does."""
+    """The service does not do its work, or reports a state that mesosctl does not know."""
     LEADER = "leader"
     STANDALONE = "standalone"
     FOLLOWER = "follower"
@@ -47,14 +52,14 @@ class RoleState(StrEnum):
 
 
 class Standing(Protocol):
-    """What a service reports about itself."""
+    """What the service on one host reports about itself. Each component has its own class for this."""
 
     @property
     def state(self) -> RoleState: ...
 
 
 class Health(Protocol):
-    """The health of a component in the whole cluster; a dataclass, whose fields are its JSON document."""
+    """The health of a component in the whole cluster. It must be a dataclass, whose fields are its JSON."""
 
     __dataclass_fields__: ClassVar[dict[str, Any]]
 
@@ -62,7 +67,7 @@ class Health(Protocol):
     def healthy(self) -> bool: ...
 
     def describe(self, unasked: frozenset[str]) -> Description:
-        """The line for the summary of `status`. `unasked` are hosts that did not respond."""
+        """Return the line for the summary of `status`. `unasked` are the hosts that did not respond."""
 
 
 @frozen()
@@ -74,20 +79,20 @@ class Description:
     level: str = "good"
     """`good`, `warning` or `bad`."""
     missing: tuple[str, ...] = ()
-    """Members that take no part, or did not respond."""
+    """The members that do not take part in the service, or did not respond."""
     trouble: str = ""
-    """The most important fact for users."""
+    """What is wrong, reduced to the fact that matters most to users."""
 
     @classmethod
     def of(cls, healthy: bool, *details: str, missing: tuple[str, ...], trouble: str = "") -> Description:
-        """The description of a service that works, with or without all members."""
+        """Return the description of a service that works: "healthy" with all its members, or else "degraded"."""
         verdict, level = ("healthy", "good") if healthy else ("degraded", "warning")
         return cls(verdict, details, level, missing, trouble)
 
 
 @frozen(kw_only=True)
 class ServiceState:
-    """A service on a host."""
+    """The state of a service on one host, according to its init system."""
 
     name: str
     state: str
@@ -103,16 +108,16 @@ class ServiceState:
 
 @frozen(kw_only=True)
 class HostStatus:
-    """A host: its services, or why it could not be asked."""
+    """The status of one host: its services, or the reason why it could not be queried."""
 
     host: str
     services: tuple[ServiceState, ...] = ()
     standings: Mapping[Role, Standing] = field(default_factory=dict)
-    """The states that its services report."""
+    """What each of its services reports about itself."""
     release: str = ""
     """The release of Mesos that is installed, `VERSION-BUILD`; "" if mesosctl has installed none."""
     version: str = ""
-    """The version of that release: that of mesosctl for the bundled runtime."""
+    """The version of that release. For the bundled runtime, this is the version of mesosctl."""
     former_version: str = ""
     """The version that `rollback` would restore, "" if there is no upgrade to undo."""
     upgrading: bool = False
@@ -121,8 +126,7 @@ class HostStatus:
     """The services whose programs or configuration have changed since mesosctl last started them."""
     failure: HostFailure | None = None
     problems: tuple[Problem, ...] = ()
-    """Problems that stop its services now or soon: full disks, stopped processes, and the reasons why services keep
-    exiting."""
+    """Problems that stop its services now or soon, such as full disks, stopped processes and crash loops."""
     certificates: tuple[Expiry, ...] = ()
     disks: Mapping[str, DiskSpace] = field(default_factory=dict)
     """The file systems that the cluster writes to, by their mount points."""
@@ -130,35 +134,36 @@ class HostStatus:
 
 @frozen(kw_only=True)
 class Probe:
-    """Queries a component's status, and judges the answers."""
+    """The functions that query a component's status on each host, and judge the answers."""
 
     title: str = ""
     """The beginning of its line in the summary."""
     key: str
     """The key of a host's `Standing` in the JSON document of `status`."""
     summary_key: str = ""
-    """The key of the `Health` there; "" if the component has none."""
+    """The key of the component's `Health` in that document, or "" if it has none."""
     ask: Callable[[Cluster, Host], str]
-    """Shell commands for the host. They may use `tell` and `metrics` of inspection/status.sh."""
+    """Returns the shell commands to run on a host. They may use `tell` and `metrics` from inspection/status.sh."""
     read: Callable[[PrintedValues], Standing]
+    """Parses what those commands have printed."""
     judge: Callable[[Cluster, Sequence[HostStatus]], Health | None] = lambda cluster, hosts: None
-    """Returns None if some hosts of the component did not respond."""
+    """Returns the component's health in the cluster, or None if some of its hosts are missing from the statuses."""
     is_symptom: Callable[[Any, Mapping[str, Health | None]], bool] = lambda health, healths: False
-    """Whether a bad `Health` only follows from that of another component, so that `doctor` does not name it."""
+    """Whether a bad `Health` is only a result of another component's, in which case `doctor` does not report it."""
     is_at_fault: Callable[[Any], bool] = lambda standing: True
     """Whether a host with this `Standing` contributes to a bad `Health`. All members of a quorum do."""
     fix: Callable[[Any], str] = lambda health: ""
-    """What `doctor` advises for a bad `Health`; "" to read the log and restart the service."""
+    """What `doctor` advises for a bad `Health`. With "", it advises reading the log and restarting the service."""
     problems: Callable[[Any], Iterable[Problem]] = lambda standing: ()
-    """What a `Standing` shows to be wrong with a running service. The caller fills in the host."""
+    """The problems that a `Standing` shows in a running service. The caller fills in the host."""
     document: Callable[[Any], Any] = asdict
-    """A `Standing` as JSON."""
+    """Converts a `Standing` to JSON."""
     summary_document: Callable[[Any], Any] = asdict
-    """A `Health` as JSON."""
+    """Converts a `Health` to JSON."""
 
 
 def asked(cluster: Cluster, role: Role, hosts: Sequence[HostStatus]) -> dict[str, HostStatus]:
-    """The statuses of all hosts with a role, by name; empty if some did not respond, or if there are none."""
+    """Return the statuses of all hosts with a role, by name. Return nothing if any of them is missing from `hosts`."""
     statuses = {status.host: status for status in hosts}
     names = [host.name for host in cluster.with_role(role)]
     return {name: statuses[name] for name in names} if all(name in statuses for name in names) else {}
@@ -169,14 +174,14 @@ class Members:
     """The hosts of a service that elects a leader."""
 
     leaders: tuple[str, ...]
-    """One, if all is well."""
+    """The hosts that claim to lead. There is exactly one if all is well."""
     followers: tuple[str, ...]
     missing: tuple[str, ...]
     """Hosts that know no leader, or did not respond."""
 
 
 def members(role: Role, hosts: Mapping[str, HostStatus]) -> Members:
-    """Sort members into leaders and followers, by their own reports."""
+    """Sort the hosts of a service into leaders, followers and missing ones, by their own reports."""
     known = {name: host.standings.get(role) for name, host in hosts.items()}
     states = {name: standing.state if standing else RoleState.NONE for name, standing in known.items()}
     return Members(
@@ -187,19 +192,25 @@ def members(role: Role, hosts: Mapping[str, HostStatus]) -> Members:
 
 
 def leaderless(missing: tuple[str, ...], unasked: frozenset[str]) -> Description:
-    """Describe a service without a known leader. A host that did not respond may be the leader."""
+    """Describe a service without a known leader.
+
+    If one of the `missing` members did not respond (`unasked`), it may be the leader, so the verdict is "unknown".
+    """
     if unasked.isdisjoint(missing):
         return Description("no leader", level="bad")
     return Description("unknown", level="warning", missing=missing)
 
 
 def following(followers: int, others: int, word: str) -> str:
-    """How many of a leader's peers work: `2 followers`, `1 of 2 followers`, or `no redundancy` if it has none."""
+    """Return how many of a leader's peers work, such as `2 followers` or `1 of 2 followers`.
+
+    `others` is the number of peers, and `word` is what they are called. Without any, return `no redundancy`.
+    """
     if not others:
         return "no redundancy"
     return plural(others, word) if followers == others else f"{followers} of {plural(others, word)}"
 
 
 def majority(members: int) -> int:
-    """The number of members of a voting service that must agree."""
+    """Return how many members of a quorum-based service must agree."""
     return members // 2 + 1

@@ -1,6 +1,8 @@
-"""Helpers of several components. Nothing in this folder imports a component.
+"""Helpers that several components (the modules that compute a host's files and services) share.
 
-This module has the small ones: users, addresses and ZooKeeper's URL.
+Nothing in this folder imports a component. This module has the small helpers: for users, for host names and for
+ZooKeeper's URL. A host's "entry" is the name or address under which the inventory lists it, which may work only from
+the machine that runs mesosctl.
 """
 
 from __future__ import annotations
@@ -14,12 +16,12 @@ from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracketed
 
 TIME_SERVICES = {"debian": ("systemd-timesyncd", "systemd-timesyncd"), "redhat": ("chrony", "chronyd")}
-"""Package and unit of each family's usual time service."""
+"""The package and the unit of the usual time service in each family of operating systems."""
 
 
 @frozen()
 class User:
-    """A user of a host, with the names that own the user's files."""
+    """A user account on a host, with its home folder and its primary group."""
 
     name: str
     home: str
@@ -27,7 +29,7 @@ class User:
 
 
 def user_of(facts: Facts, name: str) -> User:
-    """A user with the home and group on the host, or with the usual ones if the host does not have the user."""
+    """Return a user with the home and the group that the host reports, or with the usual ones for a missing user."""
     home = "/root" if name == "root" else f"/home/{name}"
     return User(name, facts.homes.get(name, home), facts.groups.get(name, name))
 
@@ -41,12 +43,16 @@ def endpoint(address: str, port: int | str) -> str:
 
 
 def configuration_directory(cluster: Cluster) -> str:
-    """`$sysconfdir/mesos` of the prefix, for the guide's /usr/local: /usr/local/etc/mesos."""
+    """Return Mesos' configuration folder, `$sysconfdir/mesos`. For the prefix /usr/local it is /usr/local/etc/mesos."""
     return "/etc/mesos" if cluster.mesos.prefix == "/usr" else f"{cluster.mesos.prefix}/etc/mesos"
 
 
 def agent_hostname(cluster: DeclaredCluster, host: Host) -> str:
-    """The name under which a host's agent registers."""
+    """Return the name under which a host's agent registers with the master.
+
+    Unless a flag sets it, it must be a name that the other hosts can resolve. That is the host's name in the inventory
+    if mesosctl writes the names into /etc/hosts.
+    """
     if given := cluster.agent(host).flags.get("hostname"):
         return given
     if not cluster.hosts_file:
@@ -55,12 +61,15 @@ def agent_hostname(cluster: DeclaredCluster, host: Host) -> str:
 
 
 def is_in_dns(host: Host) -> bool:
-    """Whether the other hosts resolve the entry without our help."""
+    """Return whether the other hosts can resolve a host's entry without mesosctl's lines in /etc/hosts."""
     return host.place is not None and host.place.kind is AddressKind.RESOLVED
 
 
 def is_named_after_foreign_address(host: Host) -> bool:
-    """Whether its name is the public or loopback address at which only the control machine reaches it."""
+    """Return whether a host's name is a public or loopback address that is used only for SSH.
+
+    The machine that runs mesosctl reaches the host there, but the other hosts do not.
+    """
     if not host.place or is_in_dns(host) or host.name == host.address:
         return False
     way_in = (host.entry, (host.ssh.address or "").rpartition(":")[0])
@@ -69,7 +78,7 @@ def is_named_after_foreign_address(host: Host) -> bool:
 
 @once_per_cluster
 def zookeeper_url(cluster: Cluster, path: str, *, login: bool = True) -> str:
-    """`zk://[user:password@]host:port,…/path` of the cluster's ensemble, "" if it has none."""
+    """Return `zk://[user:password@]host:port,…/path` for the cluster's ZooKeeper servers, or "" if it has none."""
     servers = ",".join(
         endpoint(host.address, cluster.zookeeper.client_port) for host in cluster.with_role(Role.ZOOKEEPER)
     )
@@ -77,14 +86,17 @@ def zookeeper_url(cluster: Cluster, path: str, *, login: bool = True) -> str:
 
 
 def zookeeper_logins(cluster: DeclaredCluster) -> tuple[str, ...]:
-    """The logins, as user:password, to which the data of Mesos and Marathon belong. The first one is in use."""
+    """Return the ZooKeeper credentials that own the data of Mesos and Marathon, each as `user:password`.
+
+    The first one is currently in use.
+    """
     zookeeper = cluster.zookeeper
     logins = (zookeeper.credentials, *zookeeper.other_logins) if zookeeper.credentials else ()
     return tuple(f"{login.username}:{login.password.reveal()}" for login in logins)
 
 
 def has_made_login(cluster: Cluster) -> bool:
-    """Whether the login for ZooKeeper is one that mesosctl made for the secured cluster."""
+    """Return whether the ZooKeeper credentials are those that mesosctl generated for a secured cluster."""
     login = cluster.zookeeper.credentials
     return bool(login and cluster.vault and login.password.value == cluster.vault.zookeeper)
 

@@ -1,7 +1,8 @@
-"""Keeps the files of the version before an upgrade on the host, and restores them.
+"""Saves a host's files before an upgrade changes them, so that a rollback can restore them.
 
-Programs refuse flags and units of a later version, so programs and configuration are restored together. An upgrade
-copies each file before it first changes it, to /var/lib/mesosctl/former (see `former_version.sh`).
+A program refuses the flags and units of a later version, so programs and configuration must be restored together. An
+upgrade therefore copies each file to /var/lib/mesosctl/former before it first changes it. The functions here return
+`Command` resources, which run the shell functions of `former_version.sh` on the host.
 """
 
 from __future__ import annotations
@@ -17,16 +18,19 @@ from mesosctl.templates.filters import sh
 
 KEPT = f"{STATE_DIR}/former"
 SHARED = "-"
-"""Stands for no particular service in the list of files."""
+"""In the list of saved files, this marks a file that belongs to no particular service."""
 
 
 def kept_copy(path: str) -> str:
-    """The path of the kept copy of a file."""
+    """Return the path on the host at which the saved copy of a file is kept."""
     return f"{KEPT}/files/{path.replace('/', '%')}"
 
 
 def keep(resources: Iterable[Resource], facts: Facts, packages: Mapping[str, str]) -> Command:
-    """Keeps what the resources would change, and the versions of packages, as far as they are not kept yet."""
+    """Return the command that saves the files which these resources would change, unless they are saved already.
+
+    It also records the current versions of `packages`, and for each file the services that it notifies.
+    """
     wanted: dict[str, str] = {}
     for item in resources:
         if isinstance(item, File | FileReverted | Link | Block | SettingLine) or (
@@ -34,6 +38,7 @@ def keep(resources: Iterable[Resource], facts: Facts, packages: Mapping[str, str
         ):
             services = [name for name in item.notify if name != "apt-lists"]
             wanted.setdefault(item.path, ",".join(services) or SHARED)
+
     words = " ".join(f"{path}:{services}" for path, services in wanted.items())
     versions = " ".join(f"{name}={version}" for name, version in packages.items())
     head = f"wanted={sh(words)} versions={sh(versions)}\n{_script()}"
@@ -41,12 +46,15 @@ def keep(resources: Iterable[Resource], facts: Facts, packages: Mapping[str, str
 
 
 def _replaces(item: Archive, facts: Facts) -> bool:
-    """Whether an archive replaces another one in the same place."""
+    """Return whether an archive would replace a different one that is unpacked at the same path."""
     return any(path == item.path and sha256 != item.sha256 for path, sha256 in facts.releases)
 
 
 def bring_back(services: Sequence[str]) -> list[Command]:
-    """Restores the kept files. Every service that has read one of them must restart."""
+    """Return the commands that restore the saved files: one for each service, and one for the shared files.
+
+    A service is notified, and so restarts, if any of its files is restored.
+    """
     script = _script()
 
     def command(name: str, service: str, notify: tuple[str, ...]) -> Command:
@@ -58,7 +66,10 @@ def bring_back(services: Sequence[str]) -> list[Command]:
 
 
 def discard() -> Command:
-    """Deletes the kept files. Without their list they count as deleted."""
+    """Return the command that deletes the saved files.
+
+    It deletes their list first. If it is then interrupted, the remaining files no longer count as saved.
+    """
     return Command(
         name="removal of the files kept for a rollback",
         check=f"[ ! -e {KEPT} ]",
@@ -68,5 +79,6 @@ def discard() -> Command:
 
 @functools.cache
 def _script() -> str:
+    """Return `former_version.sh` without its comments."""
     text = importlib.resources.files(__package__).joinpath("former_version.sh").read_text()
     return "".join(line for line in text.splitlines(keepends=True) if not line.lstrip().startswith("#"))

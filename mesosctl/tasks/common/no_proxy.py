@@ -1,8 +1,11 @@
-"""The addresses that are reached without the proxy, in the format of each tool.
+"""Formats the names and addresses that hosts must reach without the HTTP proxy, in the syntax of each tool.
 
-Measured with curl 7.88, wget 1.21, Python 3.11 and Java 17. A name matches itself and what is below it in curl, wget
-and Go; a leading dot is needed by older tools. Only curl, requests and Go understand networks, so the hosts' own
-addresses are listed for all others. Java supports `*` at either end, and no networks.
+They come from the inventory's `proxy.no_proxy`, which has hosts, domains and networks, and from the cluster's own
+hosts.
+
+The tools differ, as measured with curl 7.88, wget 1.21, Python 3.11 and Java 17. In curl, wget and Go, a name also
+matches its subdomains, but older tools need a leading dot for that. Only curl, requests and Go understand networks, so
+the hosts' own addresses are listed for the sake of all others. Java supports `*` at either end, and no networks.
 """
 
 from __future__ import annotations
@@ -21,19 +24,25 @@ _MOST_WILDCARDS = 16
 """A network that needs more wildcards than this is left out for Java."""
 
 ZONES = ("mesos", "l4lb.thisdcos.directory")
-"""The DNS zones of apps and VIPs. They are listed without `names` too, so that enabling names restarts no agent."""
+"""The DNS zones of apps and their virtual IPs.
+
+They are listed even if `names` is off, so that enabling it later does not restart the agents.
+"""
 METADATA = ("169.254.169.254", "fd00:ec2::254", "100.100.100.200", "metadata.google.internal")
-"""Where a cloud's instance learns about itself. Through a proxy it would get the proxy's identity, or nothing."""
+"""The addresses of the clouds' metadata services.
+
+Through a proxy, an instance would get the proxy's identity instead of its own, or nothing.
+"""
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 
 @once_per_cluster
 def exact(cluster: Cluster) -> tuple[str, ...]:
-    """Names and addresses that are matched literally: the inventory's, and those of the cluster's hosts.
+    """Return the names and addresses that are matched literally: `no_proxy.hosts`, and the cluster's hosts.
 
-    With `no_proxy.nodes` off, addresses of hosts in the networks remain, because wget and urllib do not support
-    networks.
+    If `no_proxy.nodes` is off, the cluster's hosts are left out, except for addresses in one of the `no_proxy`
+    networks. Those must be listed, because wget and urllib do not support networks.
     """
     names = list(cluster.proxy.no_proxy.hosts)
     for host in cluster.hosts:
@@ -46,7 +55,7 @@ def exact(cluster: Cluster) -> tuple[str, ...]:
 
 @once_per_cluster
 def for_environment(cluster: Cluster) -> str:
-    """The value of no_proxy in the environment and in wgetrc: no spaces, which break wget."""
+    """Return the value of `no_proxy` for the environment and for wgetrc. It has no spaces, which would break wget."""
     no_proxy = cluster.proxy.no_proxy
     domains = [form for domain in (*no_proxy.domains, *ZONES) for form in (domain, f".{domain}")]
     return ",".join(_once([*exact(cluster), *METADATA, *domains, *no_proxy.cidrs, cluster.names.network]))
@@ -54,26 +63,29 @@ def for_environment(cluster: Cluster) -> str:
 
 @once_per_cluster
 def declared(cluster: Cluster) -> tuple[str, ...]:
-    """The inventory's own entries."""
+    """Return the hosts, domains and networks that the inventory itself lists in `no_proxy`."""
     no_proxy = cluster.proxy.no_proxy
     return tuple(_once([*no_proxy.hosts, *no_proxy.domains, *no_proxy.cidrs]))
 
 
 @once_per_cluster
 def nodes_for_docker(cluster: Cluster) -> tuple[str, ...]:
-    """The names and addresses of the cluster's hosts that Docker needs besides `declared`."""
+    """Return the names and addresses of the cluster's hosts that Docker needs in addition to `list_declared`."""
     return tuple(name for name in exact(cluster) if name not in declared(cluster) and not _covered(cluster, name))
 
 
 @once_per_cluster
 def for_docker(cluster: Cluster) -> str:
-    """NO_PROXY of the Docker daemon (Go). The nodes come last; see `tasks.proxy.docker_nodes`."""
+    """Return NO_PROXY for the Docker daemon. The cluster's hosts must come last (see `tasks.proxy.docker_nodes`)."""
     return ",".join([*declared(cluster), *nodes_for_docker(cluster)])
 
 
 def for_apt(cluster: Cluster, sources: Iterable[str]) -> tuple[str, ...]:
-    """The servers that apt reaches directly. Its settings know no domains, so those are applied to the servers of a
-    host's `sources`, and to those of the inventory's repositories, which the same run may add."""
+    """Return the servers that apt should reach directly.
+
+    apt cannot match domains, so each server in one of the `no_proxy` domains is listed by name. The candidates are
+    those in the host's package `sources`, and those of the inventory's repositories, which the same run may add.
+    """
     servers = {*sources, *_repository_servers(cluster)}
     covered = sorted(server for server in servers if _is_in_a_domain(cluster, server))
     return tuple(_once([*exact(cluster), *covered]))
@@ -81,7 +93,7 @@ def for_apt(cluster: Cluster, sources: Iterable[str]) -> tuple[str, ...]:
 
 @once_per_cluster
 def for_java(cluster: Cluster) -> str:
-    """nonProxyHosts of Java and Maven."""
+    """Return the value of `nonProxyHosts` for Java and Maven."""
     no_proxy = cluster.proxy.no_proxy
     domains = [form for domain in no_proxy.domains for form in (domain, f"*.{domain}")]
     networks = [
@@ -91,12 +103,12 @@ def for_java(cluster: Cluster) -> str:
 
 
 def covers(cluster: Cluster, target: str) -> bool:
-    """Whether a host name or address is one that is to be reached directly."""
+    """Return whether the inventory's `no_proxy` settings exempt a host name or address from the proxy."""
     return target in exact(cluster) or _is_in_a_domain(cluster, target) or _covered(cluster, target)
 
 
 def is_built_in(cluster: Cluster, target: str) -> bool:
-    """Whether shells and tasks reach a host name or address directly, whatever the inventory says."""
+    """Return whether shells and tasks always reach a host name or address directly, whatever the inventory says."""
     if target in METADATA:
         return True
     if is_address(target):
@@ -105,7 +117,7 @@ def is_built_in(cluster: Cluster, target: str) -> bool:
 
 
 def warnings(cluster: Cluster) -> list[str]:
-    """Likely mistakes in the entries, one sentence each."""
+    """Return a sentence for each probable mistake in the inventory's `no_proxy`."""
     globs = [name for name in cluster.proxy.no_proxy.hosts if "*" in name]
     if not globs:
         return []
@@ -113,7 +125,7 @@ def warnings(cluster: Cluster) -> list[str]:
 
 
 def limitations(cluster: Cluster) -> list[str]:
-    """What some tools cannot make of correct entries, one sentence each."""
+    """Return a sentence for each way in which some tools cannot honour valid entries of `no_proxy`."""
     no_proxy, tools, messages = cluster.proxy.no_proxy, cluster.proxy.tools, []
     if no_proxy.cidrs:
         networks = ", ".join(no_proxy.cidrs)
@@ -121,6 +133,7 @@ def limitations(cluster: Cluster) -> list[str]:
             f"wget, Python's urllib, apt and git:// do not support networks: in {networks} they reach the hosts of "
             "this cluster directly, all other addresses through the proxy"
         )
+
     coarse = [cidr for cidr in no_proxy.cidrs if not _wildcards(ipaddress.ip_network(cidr, strict=False))]
     if tools.maven and coarse:
         messages.append(f"Maven cannot express {', '.join(coarse)}: it reaches only the hosts of this cluster directly")
@@ -128,6 +141,7 @@ def limitations(cluster: Cluster) -> list[str]:
 
 
 def _repository_servers(cluster: Cluster) -> list[str]:
+    """Return the host names of the inventory's package repositories for Docker and Mesos."""
     mesos, repositories = cluster.distribution, [cluster.docker.repository]
     if isinstance(mesos, MesosPackages):
         repositories.append((mesos.mirror if isinstance(mesos, Clusterd) else mesos.repository) or "")
@@ -147,9 +161,13 @@ def _covered(cluster: Cluster, target: str) -> bool:
 
 
 def _wildcards(network: Network) -> list[str]:
-    """An IPv4 network as `10.1.*`, split if its prefix ends within a byte. Empty if that takes too many wildcards."""
+    """Return an IPv4 network as patterns such as `10.1.*`. A prefix that ends within a byte needs several.
+
+    Return nothing for IPv6, or if more than `_MOST_WILDCARDS` patterns would be needed.
+    """
     if network.version == 6:
         return []
+    # Round the length of the prefix up to whole bytes.
     whole = max(8, -(-network.prefixlen // 8) * 8)
     if 2 ** (whole - network.prefixlen) > _MOST_WILDCARDS:
         return []

@@ -1,4 +1,4 @@
-"""Tells the operator something about a host, in the report of a run."""
+"""Lets a component, such as SELinux, show the operator a message about a host in the report of a run."""
 
 from __future__ import annotations
 
@@ -7,5 +7,5 @@ from mesosctl.templates.filters import sh
 
 
 def note(name: str, text: str) -> Command:
-    """A resource that changes nothing, and shows a text."""
+    """Return a resource that changes nothing on the host, and only prints a note."""
     return Command(name=name, check=f"echo {sh(f'note: {text}')}", apply=":")

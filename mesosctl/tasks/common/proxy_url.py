@@ -1,5 +1,7 @@
-"""Proxy addresses in the form that tools expect: with percent-encoded credentials (RFC 3986), and as environment
-variables."""
+"""Formats the inventory's HTTP proxy as tools expect it: as URLs and as environment variables.
+
+The URLs include the proxy's user name and password, percent-encoded as in RFC 3986.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +14,7 @@ from mesosctl.templates.filters import percent
 
 
 class ProxyUrls(NamedTuple):
-    """The URL of the proxy for each protocol, with its login; "" for none."""
+    """The URL of the proxy for each protocol, with credentials. It is "" if the protocol has no proxy."""
 
     http: str
     https: str
@@ -24,7 +26,7 @@ def urls(proxy: Proxy) -> ProxyUrls:
 
 
 def with_login(proxy: Proxy, url: ProxyUrl | None) -> str:
-    """The proxy's URL with user and password, "" if there is none."""
+    """Return `url` with the proxy's user name and password in it, or "" if `url` is None."""
     if url is None or not proxy.username:
         return str(url or "")
     secret = f":{percent(proxy.password.reveal())}" if proxy.password else ""
@@ -32,12 +34,12 @@ def with_login(proxy: Proxy, url: ProxyUrl | None) -> str:
 
 
 def server(address: str) -> str:
-    """A proxy's address without anything that may be a password."""
+    """Return the host and port of a proxy's address, without the scheme or anything that may be a password."""
     return address.rpartition("@")[2].rpartition("://")[2].rstrip("/")
 
 
 def login(proxy: Proxy) -> str:
-    """`user:password` unencoded, "" if the proxy needs none."""
+    """Return `user:password` without any encoding, or "" if the proxy needs no credentials."""
     if not proxy.username:
         return ""
     return f"{proxy.username}:{password(proxy)}"
@@ -49,7 +51,7 @@ def password(proxy: Proxy) -> str:
 
 @once_per_cluster
 def variables(cluster: Cluster) -> tuple[tuple[str, str], ...]:
-    """The proxy as variables of the environment, in lower case; none without a proxy."""
+    """Return (name, value) for `http_proxy`, `no_proxy` and the like, in lower case, or nothing without a proxy."""
     proxy = cluster.proxy
     if not proxy.configured:
         return ()
@@ -59,5 +61,8 @@ def variables(cluster: Cluster) -> tuple[tuple[str, str], ...]:
 
 
 def environment(cluster: Cluster) -> tuple[tuple[str, str], ...]:
-    """The variables for a package manager that mesosctl starts, because ssh and sudo do not read profile.d."""
+    """Return the proxy variables for a package manager that mesosctl starts.
+
+    They must be passed explicitly, because ssh and sudo do not read /etc/profile.d.
+    """
     return variables(cluster) if cluster.proxy.tools.packages else ()

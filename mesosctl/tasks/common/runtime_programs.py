@@ -1,7 +1,8 @@
-"""The programs of the bundled runtime that run as services, each the `Component.program` of one component.
+"""Declares the five services that run programs of the bundled runtime, mesosctl's own Mesos and Marathon.
 
-They are declared here, and not next to their components, because components are built on what needs all of them: the
-release that holds them, and the logins that Marathon accepts.
+Each is the `Component.program` of one component. They are declared here, and not next to their components, to avoid an
+import cycle. Components import code that needs the whole list: the code that builds a release of the runtime, and the
+code that lists the credentials which Marathon accepts.
 """
 
 from __future__ import annotations
@@ -13,26 +14,28 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class ProgramLogin:
-    """The login with which a program of a secured cluster calls Marathon. Its password is derived from its name."""
+    """The account with which a program calls Marathon in a secured cluster. Its password is derived from its name."""
 
     kind: LoginKind
     name: str
     per_host: bool = False
-    """Each host has a login of its own, and `name` is followed by the host's."""
+    """Whether each host has its own account, which is named `name` followed by the host's name."""
 
     def name_on(self, host: Host) -> str:
         return self.name + host.name if self.per_host else self.name
 
     def reserves(self, name: str) -> bool:
-        """Whether the program has this name, or could have it on a future host."""
+        """Return whether the program uses this account name, or could use it on a future host."""
         return name.startswith(self.name) if self.per_host else name == self.name
 
 
 @frozen(kw_only=True)
 class RuntimeProgram:
+    """A program of the bundled runtime, and the service that runs it on the hosts with a role."""
+
     role: Role
     service: str
-    """The unit that runs it, and restarts for a new release."""
+    """The unit that runs the program. It is restarted when a new release is installed."""
     path: str
     """The path of its launcher in a release."""
     module: str
@@ -66,5 +69,5 @@ ALL = (MASTER, AGENT, MARATHON, INGRESS, NAMES)
 
 
 def services_of(host: Host) -> tuple[str, ...]:
-    """The services of a host that run from a release."""
+    """Return the services of a host that run from a release of the bundled runtime."""
     return tuple(program.service for program in ALL if host.has(program.role))

@@ -1,4 +1,8 @@
-"""Turns the items that a server has set aside into problems, which `status` and `doctor` name."""
+"""Reports the stored items that a server has "set aside" as problems, for `status` and `doctor`.
+
+A server, such as Marathon or an agent, sets aside an app, a volume or another item that it cannot act on. It keeps the
+item, carries on without it, and lists it over HTTP so that an operator can resolve the problem.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,10 @@ _SHOWN_CHARACTERS = 80
 
 
 def read(word: str) -> tuple[SetAside, ...]:
-    """The items in a `packed` answer. A server of an earlier release has none."""
+    """Return the items in a server's response, which `local_http.pack_output` has packed into one word.
+
+    A server of an earlier release reports none.
+    """
     try:
         return msgspec.convert(unpacked(word), SetAsideItems).set_aside
     except msgspec.ValidationError:
@@ -27,7 +34,7 @@ def read(word: str) -> tuple[SetAside, ...]:
 
 
 def problems(items: Iterable[SetAside], fix: Callable[[SetAside], str]) -> Iterator[Problem]:
-    """`fix` says how to repair or delete an item."""
+    """Yield a problem for each item. `fix` returns the advice on how to repair or delete an item."""
     for item in items:
         name = item.id if len(item.id) <= _SHOWN_CHARACTERS else f"{item.id[:_SHOWN_CHARACTERS]}…"
         message = printable(f"the {item.kind} {name} is set aside: {item.reason}")
@@ -35,5 +42,5 @@ def problems(items: Iterable[SetAside], fix: Callable[[SetAside], str]) -> Itera
 
 
 def document(state: Any) -> dict[str, Any]:
-    """The JSON document of a server's state that has such problems in `set_aside`."""
+    """Return a server's state as JSON. `state` is a dataclass whose field `set_aside` holds such problems."""
     return {**asdict(state), "set_aside": [as_failure(problem) for problem in state.set_aside]}
