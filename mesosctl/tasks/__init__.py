@@ -93,9 +93,9 @@ COMPONENT_NAMES = tuple(name for stage in STAGES for name in stage.components)
 
 def stage(name: str) -> Stage:
     """Return the stage with this name, or raise KeyError."""
-    for item in STAGES:
-        if item.name == name:
-            return item
+    for candidate in STAGES:
+        if candidate.name == name:
+            return candidate
     raise KeyError(name)
 
 

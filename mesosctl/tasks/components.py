@@ -23,9 +23,10 @@ def open_ports(cluster: Cluster) -> dict[str, list[Port]]:
     """Return the ports that accept changes without a password, grouped by what anyone could do through them."""
     ports: dict[str, list[Port]] = {}
     for component in COMPONENTS:
-        hosts = cluster.with_role(component.role)
-        if may := next((may for host in hosts if (may := component.open_to_all(cluster, host))), ""):
-            ports.setdefault(may, []).append(of_role(cluster, component.role)[0])
+        for host in cluster.with_role(component.role):
+            if possible_action := component.open_to_all(cluster, host):
+                ports.setdefault(possible_action, []).append(of_role(cluster, component.role)[0])
+                break
     return ports
 
 

@@ -37,8 +37,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if record == facts.identity.record:
         return []
 
-    text = f"printf '%s\\n' {' '.join(map(sh, _lines(record)))}"
-    check, apply = f'[ "$(cat {PATH})" = "$({text})" ]', f"{text} >{PATH}.new && mv {PATH}.new {PATH}"
+    print_record = f"printf '%s\\n' {' '.join(map(sh, _lines(record)))}"
+    check, apply = f'[ "$(cat {PATH})" = "$({print_record})" ]', f"{print_record} >{PATH}.new && mv {PATH}.new {PATH}"
     return [Command(name=RESOURCE, check=check, apply=apply)]
 
 
@@ -67,7 +67,7 @@ def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
     It keeps the host's former addresses, because hosts that missed the change still know it by those.
     """
     addresses = tuple(sorted({host.address, host.entry, *own_addresses(facts)}))
-    ids = cluster.origins.learned.zookeeper if host.roles & SERVERS else ZooKeeperIds()
+    zookeeper_ids = cluster.origins.learned.zookeeper if host.roles & SERVERS else ZooKeeperIds()
 
     # A new cluster id is final only once a server has stored it. Until then, the host keeps the id that it has.
     own_id = facts.identity.record.id if facts.identity.record else ""
@@ -77,7 +77,7 @@ def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
         name=cluster.name,
         servers=_addresses_of_servers(cluster),
         addresses=addresses,
-        zookeeper=ids,
+        zookeeper=zookeeper_ids,
         edition=cluster.defaults or 1,
     )
 

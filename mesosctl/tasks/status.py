@@ -182,8 +182,8 @@ class Members:
 
 def members(role: Role, hosts: Mapping[str, HostStatus]) -> Members:
     """Sort the hosts of a service into leaders, followers and missing ones, by their own reports."""
-    known = {name: host.standings.get(role) for name, host in hosts.items()}
-    states = {name: standing.state if standing else RoleState.NONE for name, standing in known.items()}
+    standings = {name: host.standings.get(role) for name, host in hosts.items()}
+    states = {name: standing.state if standing else RoleState.NONE for name, standing in standings.items()}
     return Members(
         leaders=tuple(name for name, state in states.items() if state.leads),
         followers=tuple(name for name, state in states.items() if state.works and not state.leads),

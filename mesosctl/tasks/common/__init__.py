@@ -53,8 +53,8 @@ def agent_hostname(cluster: DeclaredCluster, host: Host) -> str:
     Unless a flag sets it, it must be a name that the other hosts can resolve. That is the host's name in the inventory
     if mesosctl writes the names into /etc/hosts.
     """
-    if given := cluster.agent(host).flags.get("hostname"):
-        return given
+    if hostname_flag := cluster.agent(host).flags.get("hostname"):
+        return hostname_flag
     if not cluster.hosts_file:
         return host.entry if is_in_dns(host) else host.address
     return host.address if is_named_after_foreign_address(host) else host.name
@@ -72,8 +72,8 @@ def is_named_after_foreign_address(host: Host) -> bool:
     """
     if not host.place or is_in_dns(host) or host.name == host.address:
         return False
-    way_in = (host.entry, (host.ssh.address or "").rpartition(":")[0])
-    return is_loopback(host.name) or (is_address(host.name) and host.name in way_in)
+    ssh_addresses = (host.entry, (host.ssh.address or "").rpartition(":")[0])
+    return is_loopback(host.name) or (is_address(host.name) and host.name in ssh_addresses)
 
 
 @once_per_cluster

@@ -31,15 +31,15 @@ def keep(resources: Iterable[Resource], facts: Facts, packages: Mapping[str, str
 
     It also records the current versions of `packages`, and for each file the services that it notifies.
     """
-    wanted: dict[str, str] = {}
-    for item in resources:
-        if isinstance(item, File | FileReverted | Link | Block | SettingLine) or (
-            isinstance(item, Archive) and _replaces(item, facts)
-        ):
-            services = [name for name in item.notify if name != "apt-lists"]
-            wanted.setdefault(item.path, ",".join(services) or SHARED)
+    services_by_path: dict[str, str] = {}
+    for resource in resources:
+        if not isinstance(resource, File | FileReverted | Link | Block | SettingLine | Archive):
+            continue
+        if not isinstance(resource, Archive) or _replaces(resource, facts):
+            services = [name for name in resource.notify if name != "apt-lists"]
+            services_by_path.setdefault(resource.path, ",".join(services) or SHARED)
 
-    words = " ".join(f"{path}:{services}" for path, services in wanted.items())
+    words = " ".join(f"{path}:{services}" for path, services in services_by_path.items())
     versions = " ".join(f"{name}={version}" for name, version in packages.items())
     head = f"wanted={sh(words)} versions={sh(versions)}\n{_script()}"
     return Command(name="backup of the current version", check=f"{head}former_complete", apply=f"{head}former_keep")

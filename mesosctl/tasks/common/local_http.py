@@ -35,15 +35,15 @@ def get(address: str, port: str, path: str, *, tls: bool = False, credential: st
         request = rf"printf 'POST {path} HTTP/1.0\r\n{head}\r\n%s'{value} {sh(body)}"
 
     if tls:
-        ask = f"{request} | {TLS_CLIENT} {sh(endpoint(address, port))}"
+        script = f"{request} | {TLS_CLIENT} {sh(endpoint(address, port))}"
     else:
-        ask = f"exec 3<>/dev/tcp/{address}/{port} && {request} >&3 && cat <&3"
+        script = f"exec 3<>/dev/tcp/{address}/{port} && {request} >&3 && cat <&3"
     if credential:
-        ask = f"{credential}; {ask}"
+        script = f"{credential}; {script}"
 
     # A busy host takes a long time to start openssl.
     seconds = 15 if tls else 5
-    return f"timeout {seconds} bash -c {sh(ask)} 2>/dev/null | tr -d '\\r'"
+    return f"timeout {seconds} bash -c {sh(script)} 2>/dev/null | tr -d '\\r'"
 
 
 def packed(command: str) -> str:

@@ -96,9 +96,9 @@ def for_java(cluster: Cluster) -> str:
     """Return the value of `nonProxyHosts` for Java and Maven."""
     no_proxy = cluster.proxy.no_proxy
     domains = [form for domain in no_proxy.domains for form in (domain, f"*.{domain}")]
-    networks = [
-        wildcard for cidr in no_proxy.cidrs for wildcard in _wildcards(ipaddress.ip_network(cidr, strict=False))
-    ]
+    networks: list[str] = []
+    for cidr in no_proxy.cidrs:
+        networks += _wildcards(ipaddress.ip_network(cidr, strict=False))
     return "|".join(_once([*(bracketed(name) for name in exact(cluster)), *domains, *networks]))
 
 
@@ -134,9 +134,11 @@ def limitations(cluster: Cluster) -> list[str]:
             "this cluster directly, all other addresses through the proxy"
         )
 
-    coarse = [cidr for cidr in no_proxy.cidrs if not _wildcards(ipaddress.ip_network(cidr, strict=False))]
-    if tools.maven and coarse:
-        messages.append(f"Maven cannot express {', '.join(coarse)}: it reaches only the hosts of this cluster directly")
+    inexpressible = [cidr for cidr in no_proxy.cidrs if not _wildcards(ipaddress.ip_network(cidr, strict=False))]
+    if tools.maven and inexpressible:
+        messages.append(
+            f"Maven cannot express {', '.join(inexpressible)}: it reaches only the hosts of this cluster directly"
+        )
     return messages
 
 
@@ -168,11 +170,11 @@ def _wildcards(network: Network) -> list[str]:
     if network.version == 6:
         return []
     # Round the length of the prefix up to whole bytes.
-    whole = max(8, -(-network.prefixlen // 8) * 8)
-    if 2 ** (whole - network.prefixlen) > _MOST_WILDCARDS:
+    byte_prefix = max(8, -(-network.prefixlen // 8) * 8)
+    if 2 ** (byte_prefix - network.prefixlen) > _MOST_WILDCARDS:
         return []
-    addresses = (str(part.network_address).split(".") for part in network.subnets(new_prefix=whole))
-    return [".".join(parts[: whole // 8]) + (".*" if whole < 32 else "") for parts in addresses]
+    addresses = (str(part.network_address).split(".") for part in network.subnets(new_prefix=byte_prefix))
+    return [".".join(parts[: byte_prefix // 8]) + (".*" if byte_prefix < 32 else "") for parts in addresses]
 
 
 def _once(names: Iterable[str]) -> list[str]:
