@@ -1,6 +1,9 @@
-"""The flags of a host's master and agent. `configuration` writes them into the environment files.
+"""Computes the flags of a host's Mesos master and agent, as dictionaries from flag name to value.
 
-Apache Mesos gets the same files as the bundled runtime, so a flag that it lacks must depend on a `Capability`.
+The module `configuration` writes them into the environment files that the programs read. A cluster runs either Apache
+Mesos or the *bundled* runtime, which is mesosctl's own implementation of Mesos and Marathon. Both get the same files.
+So a flag that Apache Mesos does not know may be set only after `cluster.can(Capability.X)` has confirmed that the
+cluster's programs support it.
 """
 
 from __future__ import annotations
@@ -31,7 +34,7 @@ from mesosctl.tasks.mesos import (
 
 
 def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
-    """The flags of a host's master; those of the inventory take precedence."""
+    """Return the flags of a host's master. Flags that the inventory sets override the computed ones."""
     mesos = cluster.mesos
     flags = {
         "log_dir": mesos.log_dir,
@@ -49,7 +52,8 @@ def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     if mesos.quick_detection and cluster.can(Capability.QUICK_DETECTION):
         flags["quick_agent_detection"] = "true"
     if isinstance(cluster.distribution, MesosTarball):
-        flags["webui_dir"] = f"{mesos.prefix}/share/mesos/webui"  # it may be built for another prefix
+        # The tarball may have been built for another prefix, and would look for the web UI there.
+        flags["webui_dir"] = f"{mesos.prefix}/share/mesos/webui"
 
     flags |= _high_availability_flags(cluster)
     flags |= security.master_flags(cluster, configuration_directory(cluster))
@@ -57,7 +61,10 @@ def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def _high_availability_flags(cluster: Cluster) -> dict[str, str]:
-    """The guide's chapter "HA": the masters elect their leader in ZooKeeper, if the cluster has one."""
+    """Return the flags with which the masters elect their leader in ZooKeeper; none if there is no ZooKeeper.
+
+    This is the chapter "HA" of docs/install-guide.md.
+    """
     if not _zookeeper_flag(cluster):
         return {}
 
@@ -68,7 +75,11 @@ def _high_availability_flags(cluster: Cluster) -> dict[str, str]:
 
 
 def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dict[str, str]:
-    """The flags of a host's agent; those of the inventory take precedence. Only the sizes of disks need the facts."""
+    """Return the flags of a host's agent. Flags that the inventory sets override the computed ones.
+
+    `facts`, which the host reports about itself, are needed only for the sizes of its disks. Computed flags with an
+    empty value are left out.
+    """
     mesos, agent = cluster.mesos, cluster.agent(host)
     flags = {
         "master": _zookeeper_flag(cluster) or first_master(cluster),
@@ -76,8 +87,8 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
         "work_dir": agent.work_dir,
         "containerizers": ",".join(agent.containerizers),
         "port": str(mesos.agent.port),
-        # The longest time allowed. On a busy host executors need more than the 2 seconds of the default, and the agent
-        # would end their tasks.
+        # This is the maximum that Mesos allows. On a busy host, executors need more than the default of 2 seconds to
+        # reconnect to a restarted agent, which would then kill their tasks.
         "executor_reregistration_timeout": "15secs",
         **patience.agent_flags(cluster),
         "hostname": agent_hostname(cluster, host),
@@ -87,7 +98,7 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
         **browser_flags(cluster),
     }
 
-    # Without this policy, a running agent of Apache's could gain disks or a zone only by ending its tasks.
+    # Without this policy, adding disks or a zone to an Apache Mesos agent would require killing its tasks.
     has_disks_or_domain = agent.disks or host.zone or host.region
     if has_disks_or_domain and not cluster.can(Capability.RECONFIGURE_AGENTS):
         flags["reconfiguration_policy"] = "additive"
@@ -105,7 +116,7 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
 
 
 def _zookeeper_flag(cluster: Cluster) -> str:
-    """Where masters and agents find the leading master; "" without ZooKeeper."""
+    """Return the flag value with which masters and agents find the leading master; "" if there is no ZooKeeper."""
     url = zookeeper_url(cluster, cluster.mesos.zk_path)
 
     # Mesos reads a value `file://PATH` from that file, which keeps the login out of the environment.
@@ -115,19 +126,23 @@ def _zookeeper_flag(cluster: Cluster) -> str:
 
 
 def first_master(cluster: Cluster) -> str:
-    """The address of the master in a cluster without ZooKeeper; "" if there is none."""
+    """Return HOST:PORT of the first master, for a cluster without ZooKeeper. Return "" if there is no master."""
     masters = cluster.with_role(Role.MASTER)
     return endpoint(masters[0].address, cluster.mesos.master.port) if masters else ""
 
 
 def _address_flag(host: Host, flag: str, given: Mapping[str, str]) -> dict[str, str]:
-    """Without it a program advertises whatever its machine's host name resolves to, which on Debian is 127.0.1.1."""
+    """Return `flag` (`ip` or `advertise_ip`) with the host's IP address as its value.
+
+    Without this flag, a program advertises whatever its host name resolves to, which on Debian is 127.0.1.1. The result
+    is empty if the host is addressed by name, or if the inventory's `ip_discovery_command` finds the address.
+    """
     is_discovered = host.place and "ip_discovery_command" in given
     return {flag: host.address} if is_address(host.address) and not is_discovered else {}
 
 
 def _agent_flags_of_distribution(cluster: Cluster) -> dict[str, str]:
-    """The flags that only this distribution's agent has or needs; "" for those that are not set."""
+    """Return the agent flags that depend on which Mesos is installed. A flag that is not set has the value ""."""
     if isinstance(cluster.distribution, MesosTarball):
         return {"launcher_dir": f"{cluster.mesos.prefix}/libexec/mesos"}
     if not cluster.can(Capability.TASK_LIMITS):
@@ -143,20 +158,23 @@ def _agent_flags_of_distribution(cluster: Cluster) -> dict[str, str]:
 
 
 def _agent_security_flags(cluster: Cluster, host: Host) -> dict[str, str]:
+    """Return the agent's flags and environment variables for authentication and TLS."""
     flags = security.agent_flags(cluster, configuration_directory(cluster))
 
     if host.place and host.place.agent_listens_on_all:
-        # Its executors may know it as 127.0.1.1, which is in no certificate, so they keep verifying its name.
+        # The agent's executors may reach it at 127.0.1.1, which is in no certificate. So they have to verify its host
+        # name, not its IP address.
         flags.pop("LIBPROCESS_SSL_VERIFY_IPADD", None)
 
     if "jwt_secret_key" in flags and not cluster.can(Capability.EXECUTOR_TOKENS):
-        flags["http_authenticators"] = "basic,jwt"  # Apache's agent refuses the tokens of executors otherwise
+        # Without this flag, Apache's agent refuses the tokens of executors.
+        flags["http_authenticators"] = "basic,jwt"
 
     return flags | executor_tls.agent_flags(cluster, host, configuration_directory(cluster))
 
 
 def _task_limits(limits: TaskLimits) -> dict[str, str]:
-    """The bundled agent's flags for the inventory's section `tasks`; "" for those that are not set."""
+    """Return the bundled agent's flags for the inventory's section `tasks`. A flag that is not set has the value ""."""
     return {
         "enforce_container_mem": "true" if limits.enforce_mem else "",
         "enforce_container_cpus": "true" if limits.enforce_cpus else "",
@@ -170,7 +188,9 @@ def _task_limits(limits: TaskLimits) -> dict[str, str]:
 
 
 def _hardening(hardening: Hardening) -> dict[str, str]:
-    """The bundled agent's flags for the inventory's section `hardening`; "" for those that are not set."""
+    """Return the bundled agent's flags for the inventory's section `hardening`. A flag that is not set has the value
+    "".
+    """
     return {
         "confined_users": f"{hardening.task_user},nobody" if hardening.no_new_privileges else "",
         "close_volumes": "true" if hardening.private_directories else "",
@@ -183,7 +203,10 @@ def _pairs(values: Mapping[str, str]) -> str:
 
 
 def protects_zookeeper_root(cluster: Cluster) -> bool:
-    """Whether the leading master closes ZooKeeper's root. It waits until all clients have their login."""
+    """Return whether the leading master restricts access to ZooKeeper's root znode.
+
+    It does so only once the cluster is fully secured, because until then some ZooKeeper clients may lack credentials.
+    """
     return (
         cluster.hardening.protect_zookeeper_root
         and cluster.secure is True
@@ -192,25 +215,34 @@ def protects_zookeeper_root(cluster: Cluster) -> bool:
 
 
 def browser_flags(cluster: Cluster) -> dict[str, str]:
-    """The flag that names the addresses of the pages. Only the bundled programs know it."""
+    """Return the flag for the file that lists the addresses at which browsers may open the web UI.
+
+    Only the bundled programs know this flag.
+    """
     if not cluster.can(Capability.BROWSER_PROTECTION):
         return {}
     return {"browser_hosts": f"{configuration_directory(cluster)}/browser-hosts"}
 
 
 def limit_flags(limits: Mapping[str, int]) -> dict[str, str]:
-    """The flag that changes the limits of a bundled master or Marathon."""
+    """Return the flag `limits` of a bundled master or Marathon, or no flag if the inventory changes no limit."""
     return {"limits": ",".join(f"{name}={value}" for name, value in limits.items())} if limits else {}
 
 
 def login_flags(cluster: Cluster) -> dict[str, str]:
-    """The flag that names further logins for ZooKeeper, of masters and Marathon. Only the bundled programs know it."""
+    """Return the flag for the file with additional ZooKeeper credentials, for masters and Marathon.
+
+    The file exists only while ZooKeeper's password is being replaced. Only the bundled programs know this flag.
+    """
     if not cluster.zookeeper.other_logins:
         return {}
     return {"zk_logins": f"{configuration_directory(cluster)}/zk-logins"}
 
 
 def split_at(flags: Mapping[str, str], *names: str) -> tuple[dict[str, str], dict[str, str]]:
-    """The flags before the first of these names, and those from there on. For templates that name some flags."""
+    """Split `flags` in two: those before the first flag that is one of `names`, and the rest.
+
+    This is for templates that write some flags at fixed places, and the others before and after them.
+    """
     before = dict(takewhile(lambda flag: flag[0] not in names, flags.items()))
     return before, {name: value for name, value in flags.items() if name not in before}

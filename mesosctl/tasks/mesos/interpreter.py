@@ -1,6 +1,8 @@
-"""Whether the Python that the installed runtime was packed for still works. An upgrade of the system may replace it.
+"""Detects that the Python which mesosctl's Mesos runtime needs has been removed or replaced on a host.
 
-Running programs do not notice, so it is tried.
+The runtime is packed for one Python version, and an upgrade of the operating system may replace that version. Running
+programs do not notice, but no new task or service can start. So `mesosctl status` and `mesosctl check` start the
+interpreter to see whether it still works.
 """
 
 from __future__ import annotations
@@ -13,7 +15,11 @@ FIX = "mesosctl bootstrap installs the runtime for the current Python; tasks kee
 
 
 def question(releases: tuple[str, ...] = (CURRENT, MARATHON_RELEASE)) -> str:
-    """Shell commands that tell `python_replaced`, with the interpreter's path."""
+    """Return shell commands that check the Python of each release directory in `releases`.
+
+    If an interpreter is missing or has the wrong version, they report `python_replaced` with its path. They use the
+    shell function `tell`, which the surrounding script defines.
+    """
     sites = " ".join(f"{release}/lib/mesosctl/lib/python3.*" for release in releases)
     return f"""\
 for _site in {sites}; do

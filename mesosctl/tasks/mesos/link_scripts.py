@@ -1,4 +1,12 @@
-"""The pieces of shell with which `package` links a release into the prefix. They are templates for `str.format`."""
+"""Shell fragments that symlink the files of an unpacked Mesos release into a prefix such as /usr/local.
+
+The module `package` joins them into scripts, and fills them in with `str.format`. `{source}` is the release's
+directory, `{prefix}` the directory that gets the links, `{items}` the glob patterns of the files to link, and
+`{folders}` the subdirectories of the prefix that hold links.
+
+Two shell functions come from the script that mesosctl runs on the host: `parents` creates the missing directories above
+a path, and `ascend` removes them again once they are empty.
+"""
 
 WANTED = """\
 wanted() {{
@@ -6,16 +14,18 @@ wanted() {{
 	ls -d {items} 2>/dev/null{others}
 }}
 """
-"""Prints the files of a release that a folder should link to, one relative path a line."""
+"""Defines `wanted`, which prints the files of the release that should have a link, one relative path a line."""
 
 NO_SCRIPTS = " | grep -vxE 'sbin/mesos-(daemon|start-[a-z]+|stop-[a-z]+)[.]sh'"
-"""For a release whose start and stop scripts are replaced."""
+"""A filter for `{others}` in `WANTED`. It leaves out Apache's start and stop scripts, which mesosctl replaces."""
 
 LINKED_LIBRARIES = """
 	for item in lib/*.so*; do
 		case $item in lib/libmesos*) ;; *) [ ! {prefix}/"$item" -ef "$item" ] || echo "$item" ;; esac
 	done"""
-"""Keeps the links that `SUPPLY` has made."""
+"""An addition for `{others}` in `WANTED`. It also lists the libraries that `SUPPLY` has linked, so that they are
+kept.
+"""
 
 PLACED = """\
 placed() {{
@@ -23,16 +33,19 @@ placed() {{
 	find {folders} -maxdepth 1 -lname '{source}/*' 2>/dev/null
 }}
 """
-"""Prints the links of the folder that lead into a release, in the same form."""
+"""Defines `placed`, which prints the existing links from the prefix into the release, one relative path a line."""
 
 REMOVE = """\
 placed | while read -r item; do rm {prefix}/"$item" && ascend - {prefix}/"$item"; done
 """
+"""Deletes all links that `placed` prints."""
 
 REFRESH = """\
 [ $? = 0 ] && ldconfig
 """
-"""Finds libmesos.so: the linker searches its cache, not the folders."""
+"""Updates the linker's cache if the previous command succeeded. The linker finds libmesos.so only through that
+cache.
+"""
 
 MISSING = """\
 lacking() {{
@@ -42,6 +55,7 @@ lacking() {{
 		sort -u | tr '\\n' ' '
 }}
 """
+"""Defines `lacking`, which prints the libraries and symbol versions that Mesos' programs need and cannot find."""
 
 SUPPLY = """\
 supply() {{
@@ -53,8 +67,10 @@ supply() {{
 }}
 while ldconfig && supply; do :; done
 """
-"""Links the libraries that a tarball brings, each of which may need another. Only those that the system lacks: any
-other would replace the system's for all programs of the host."""
+"""Links missing libraries from the release into the prefix. It repeats this, because each may need another one.
+
+Only libraries that the system lacks are linked. Any other would replace the system's copy for all programs on the host.
+"""
 
 PLACE = """\
 wanted | while read -r item; do
@@ -66,3 +82,4 @@ wanted | while read -r item; do
 	parents "$path" && ln -s {source}/"$item" "$path" || exit 1
 done
 """
+"""Creates a link for each file that `wanted` prints. It fails if something else already exists at that path."""

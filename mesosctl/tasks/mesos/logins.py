@@ -1,8 +1,14 @@
-"""The logins that each master, agent and Marathon of a secured cluster accepts: the files of `--logins`.
+"""Builds the files of `--logins`, which list the accounts that masters, agents and Marathon accept in a secured
+cluster.
 
-They hold only hashes, and the programs read them again when they change. So adding or revoking a login restarts
-nothing. Beside Apache Mesos only Marathon has them, so that an ingress need not know its administrator's password.
-docs/access.md describes the rights of each kind.
+A *login* is an account: a name, a kind that determines its rights (see docs/access.md), and password hashes. The files
+hold no passwords, and the programs read them again when they change. So adding or revoking a login restarts nothing.
+
+Only mesosctl's own (bundled) programs support these files. In a cluster with Apache Mesos, only Marathon gets one, so
+that an ingress does not need the password of Marathon's administrator.
+
+Logins come from three places: the users of `mesosctl user`, the inventory's `mesos.authentication.credentials`, and the
+cluster's vault (its store of secrets), from which the passwords of agents and other programs are derived.
 """
 
 from __future__ import annotations
@@ -23,18 +29,20 @@ from mesosctl.shared.logins import LoginEntry, LoginKind, format_logins, hash_pa
 from mesosctl.tasks.common import agent_hostname, configuration_directory, runtime_programs
 
 FILES = {Role.MASTER: "master-logins.json", Role.AGENT: "agent-logins.json", Role.MARATHON: "marathon-logins.json"}
-"""In the configuration directory."""
+"""The name of each role's file in the configuration directory."""
 USERS = "users.json"
-"""The host's copy of the users, for other control machines. No program reads it."""
+"""The name of the host's copy of the user list. Only mesosctl reads it, to learn of changes made from other
+machines.
+"""
 
 
 def are_used(cluster: Cluster) -> bool:
-    """Whether the cluster's programs have files of logins."""
+    """Return whether the cluster is secured and its masters and agents support login files."""
     return cluster.vault is not None and cluster.can(Capability.USERS)
 
 
 def flags(cluster: Cluster, role: Role) -> dict[str, str]:
-    """The flag that names the file of a role's program. A Marathon that requires no password yet has none."""
+    """Return the flag `logins` for the program of a role, or no flag if that program has no login file."""
     serves_ingress = role is Role.MARATHON and cluster.vault is not None and bool(cluster.with_role(Role.INGRESS))
     if not (are_used(cluster) or serves_ingress) or (
         role is Role.MARATHON and "http_credentials" not in cluster.marathon.flags
@@ -44,11 +52,17 @@ def flags(cluster: Cluster, role: Role) -> dict[str, str]:
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """The files of a host. They can be applied by themselves, because they restart nothing."""
+    """Return the desired state of a host's login files and user list. Files that the host does not need are removed.
+
+    These resources can be applied on their own, because they restart nothing.
+    """
+    # Whether masters still accept the one credential that all agents shared in earlier releases. Unless the run decides
+    # this, each master keeps its current setting.
     accepted = cluster.shared_login.accepted
     shared = facts.mesos.logins.accepts_shared if accepted is None else accepted
     users = _merged(cluster, facts.mesos.users) if are_used(cluster) else ()
 
+    # Empty content means that the host must not have the file.
     contents = {_path(cluster, role): "" for role in FILES}
     for role in FILES.keys() & host.roles:
         contents[_path(cluster, role)] = _content(cluster, host, role, shared, users) if flags(cluster, role) else ""
@@ -69,7 +83,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 @once_per_cluster
 def _merged(cluster: Cluster, present: Users) -> Users:
-    """A host keeps the changes that it has and this control machine lacks."""
+    """Merge this machine's user list with a host's, so that the host keeps the changes that this machine lacks."""
     return merge_users(cluster.users, present)
 
 
@@ -84,42 +98,48 @@ def is_reserved(cluster: Cluster, name: str) -> bool:
         at_marathon.partition(":")[0],
         *(granted.credentials if granted else ()),
     }
+
     if name in taken or name.startswith(agent_principal("")):
         return True
     return any(program.login.reserves(name) for program in runtime_programs.ALL if program.login)
 
 
 def _people(cluster: Cluster, users: Users) -> Iterator[LoginEntry]:
-    """The logins of people and CI jobs, which masters, agents and Marathon all accept."""
+    """Yield the logins of people and CI jobs, which masters, agents and Marathon all accept."""
     for user in users:
-        if user.is_active and not is_reserved(cluster, user.name):  # the inventory may have gained that name since
+        # The inventory may have got a credential with this name after the user was created.
+        if user.is_active and not is_reserved(cluster, user.name):
             yield LoginEntry(user.name, user.level, user.groups, hashes=(user.hash,))
 
 
 def metrics_credential(cluster: Cluster) -> tuple[str, str] | None:
-    """The name and the password with which Prometheus reads metrics; None if the programs have no such login."""
+    """Return the name and password with which Prometheus reads metrics, or None if the programs have no such login."""
     return (METRICS, cluster.vault.derived_passwords(METRICS)[0]) if cluster.vault and are_used(cluster) else None
 
 
 @once_per_cluster
 def agents_have_own(cluster: Cluster) -> bool:
-    """Whether each agent gets a credential of its own. It does not if the inventory decides who may register."""
+    """Return whether each agent registers with a credential of its own, instead of one that all agents share.
+
+    This is not the case if the inventory itself decides who may register, with its own password, ACLs or flags.
+    """
     granted = cluster.mesos.authentication
     if not (granted and are_used(cluster) and granted.agents == AGENT and is_generated(cluster, AGENT)):
         return False
+
     acls = json.loads(granted.acls or "{}")
     given_flags = {*cluster.mesos.master.flags} & {"acls", "logins"}
     return acls.get("permissive", True) is True and not acls.get("register_agents") and not given_flags
 
 
 def is_generated(cluster: Cluster, principal: str) -> bool:
-    """Whether mesosctl made the password of one of `mesos.authentication.credentials`."""
+    """Return whether mesosctl generated the password of this principal of `mesos.authentication.credentials`."""
     granted, vault = cluster.mesos.authentication, cluster.vault
     return bool(granted and vault and granted.credentials[principal].value == vault.passwords.get(principal, ""))
 
 
 def kind_of(cluster: Cluster, principal: str) -> LoginKind:
-    """The rights of one of `mesos.authentication.credentials`."""
+    """Return the kind of login, and thereby the rights, of a principal of `mesos.authentication.credentials`."""
     granted, admins = cluster.mesos.authentication, cluster.hardening.admin_credentials
     assert granted
     if principal in (AGENT, MARATHON) and is_generated(cluster, principal):
@@ -130,7 +150,7 @@ def kind_of(cluster: Cluster, principal: str) -> LoginKind:
 
 
 def admins_of_agents(cluster: Cluster) -> dict[str, Secret]:
-    """The credentials that may use the agents' API."""
+    """Return the inventory's credentials that may use the agents' API, by principal."""
     granted = cluster.mesos.authentication
     assert granted
     return {
@@ -152,16 +172,19 @@ def _content(cluster: Cluster, host: Host, role: Role, accepts_shared: bool, use
 
 @once_per_cluster
 def _everywhere(cluster: Cluster, users: Users) -> tuple[LoginEntry, ...]:
+    """Return the logins that every program accepts: that of Prometheus, and those of the users."""
     return (_derived(cluster, METRICS, "metrics"), *_people(cluster, users))
 
 
 @once_per_cluster
 def _of_servers(cluster: Cluster, role: Role, accepts_shared: bool, users: Users) -> str:
+    """Return the content of the login file for masters or for Marathon. It is the same on all hosts of that role."""
     own = _of_masters(cluster, accepts_shared) if role is Role.MASTER else _of_marathon(cluster)
     return format_logins((*_everywhere(cluster, users), *own))
 
 
 def _of_marathon(cluster: Cluster) -> Iterator[LoginEntry]:
+    """Yield the logins with which the cluster's other programs, such as the ingress, use Marathon's API."""
     for program in runtime_programs.ALL:
         if login := program.login:
             names = dict.fromkeys(login.name_on(host) for host in cluster.with_role(program.role))
@@ -169,14 +192,23 @@ def _of_marathon(cluster: Cluster) -> Iterator[LoginEntry]:
 
 
 def _of_agent(cluster: Cluster, host: Host) -> Iterator[LoginEntry]:
-    """The operator can also log in with the host's own password, so mesosctl need not show it a more valuable one."""
+    """Yield the admin logins of a host's agent.
+
+    The agent also accepts its own host's password for the `operator` account. So mesosctl can log in to an agent
+    without showing it the real operator password, which is valid everywhere.
+    """
     own = _derived(cluster, agent_principal(host.name), "agent").hashes
     for name, secret in admins_of_agents(cluster).items():
         yield LoginEntry(name, "admin", hashes=(*_hashes(cluster, name, secret), *(own if name == OPERATOR else ())))
 
 
 def _of_masters(cluster: Cluster, accepts_shared: bool) -> Iterator[LoginEntry]:
-    """Masters have the passwords of `--credentials` in clear text, which libmesos' CRAM-MD5 needs."""
+    """Yield the masters' logins for the inventory's credentials, and for each agent that has a credential of its own.
+
+    The inventory's credentials need no hashes here. Masters have those passwords in clear text from `--credentials`,
+    because libmesos authenticates with CRAM-MD5. `accepts_shared` says whether agents that have their own credentials
+    may still use the shared one.
+    """
     granted = cluster.mesos.authentication
     assert granted
     for principal in granted.credentials:
@@ -184,18 +216,20 @@ def _of_masters(cluster: Cluster, accepts_shared: bool) -> Iterator[LoginEntry]:
             yield LoginEntry(principal, kind_of(cluster, principal))
         elif accepts_shared:
             yield LoginEntry(AGENT, "agent", hashes=_hashes(cluster, AGENT, granted.credentials[AGENT]))
+
     for host in cluster.with_role(Role.AGENT) if agents_have_own(cluster) else ():
         yield _derived(cluster, agent_principal(host.name), "agent", agent_hostname(cluster, host))
 
 
 def _derived(cluster: Cluster, name: str, kind: LoginKind, host: str | None = None) -> LoginEntry:
+    """Return a login whose password is derived from the cluster's vault."""
     assert cluster.vault
     hashes = tuple(_hash(cluster.name, name, password, True) for password in cluster.vault.derived_passwords(name))
     return LoginEntry(name, kind, host=host, hashes=hashes)
 
 
 def _hashes(cluster: Cluster, principal: str, secret: Secret) -> tuple[str, ...]:
-    """During a rotation, of the old and the new password."""
+    """Return the hashes of a credential's password. During a rotation, a generated one has two: the old and the new."""
     assert cluster.vault
     if not is_generated(cluster, principal):
         return (_hash(cluster.name, principal, secret.reveal(), False),)
@@ -207,6 +241,8 @@ def _hashes(cluster: Cluster, principal: str, secret: Secret) -> tuple[str, ...]
 
 @functools.cache
 def _hash(cluster: str, name: str, password: str, generated: bool) -> str:
-    """The salt is not random, so that every run writes the same file."""
+    """Hash a password with a salt made from the cluster's and the login's name, so that every run writes the same
+    file.
+    """
     salt = hashlib.sha256(f"mesosctl {cluster} {name}".encode()).digest()[:16]
     return hash_password(password, salt, generated=generated)

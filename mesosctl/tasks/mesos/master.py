@@ -1,4 +1,9 @@
-"""The masters: their service, and how they report which of them leads."""
+"""The Mesos masters as a component that mesosctl manages: their service, their status, and their removal.
+
+`COMPONENT`, at the end of the file, hands all this to the rest of mesosctl. Most of the module serves `mesosctl
+status`, in three steps. `ask` returns the shell commands that query the master on one host. `read` parses their output
+into a `MasterState`. `judge` combines the states of all masters into `Masters`.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +39,9 @@ class MasterState:
     standing: str
     """`leader`, `follower`, or "" if it knows no leader."""
     agents: int = 0
-    """Agents that are registered and connected. Only the leading master knows this and the following numbers."""
+    """The number of agents that are registered and connected. Only the leading master knows this and the fields
+    below.
+    """
     frameworks: int = 0
     tasks: int = 0
     """Tasks that are staging, starting or running."""
@@ -45,11 +52,11 @@ class MasterState:
     cut_off: tuple[str, ...] = ()
     """Names of agents that have tasks, and have lost their connection."""
     disconnected: int = 0
-    """Frameworks that are not connected, although their tasks may run."""
+    """The number of frameworks that are not connected, although their tasks may be running."""
     subscribed: tuple[str, ...] | None = None
     """Names of the frameworks that are subscribed; None if the master does not say (before Mesos 1.9)."""
     set_aside: tuple[Problem, ...] = ()
-    """Records of the registry that it cannot read."""
+    """A problem for each record in the registry that the master cannot read, and has therefore set aside."""
 
     @property
     def state(self) -> RoleState:
@@ -58,19 +65,19 @@ class MasterState:
 
 @frozen(kw_only=True)
 class Masters:
-    """The verdict on Mesos."""
+    """The health of all masters together, and the leading master's totals for the cluster."""
 
     leaders: tuple[str, ...]
-    """One, if all is well."""
+    """The masters that claim to lead. In a healthy cluster there is exactly one."""
     followers: tuple[str, ...]
     missing: tuple[str, ...]
     """Masters that know no leader, or did not respond."""
     address: str
-    """Address of the leading master's API and page, "" if none leads."""
+    """The URL of the leading master's API and web UI, or "" if no master leads."""
     agents: int
     """Agents that the leading master has registered and connected."""
     agents_declared: int
-    """Agents of the inventory."""
+    """The number of agents in the inventory."""
     drained: tuple[str, ...]
     """Agents that have no tasks and get none."""
     draining: tuple[str, ...]
@@ -83,6 +90,7 @@ class Masters:
         return len(self.leaders) == 1 and not self.missing and self.agents >= self.agents_declared
 
     def describe(self, unasked: frozenset[str]) -> Description:
+        """Return the summary that `mesosctl status` prints. `unasked` names the hosts that could not be queried."""
         if not self.leaders:
             return leaderless(self.missing, unasked)
         standbys = following(len(self.followers), len(self.followers) + len(self.missing), "standby")
@@ -95,17 +103,23 @@ class Masters:
         )
 
     def _drained(self) -> str:
+        """Return a suffix such as " (a1 draining; a2 drained)", or "" if no agent is affected."""
         states = {"draining": self.draining, "drained": self.drained}
         parts = [f"{', '.join(names)} {state}" for state, names in states.items() if names]
         return f" ({'; '.join(parts)})" if parts else ""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the master's service if the host is a master, and nothing otherwise."""
     return [service.master(cluster, host, facts)] if host.has(Role.MASTER) else []
 
 
 def ask(cluster: Cluster, host: Host) -> str:
-    """Only the leading master knows agents, frameworks and tasks."""
+    """Return the shell commands that query a host's master and print its state for `read`.
+
+    A follower only reports which master it follows, because only the leader knows the agents, frameworks and tasks. The
+    shell functions `tell` and `metrics` are defined in inspection/status.sh.
+    """
     unreadable = packed(service.master_set_aside(cluster, host)) if cluster.can(Capability.SET_ASIDE) else ":"
     return f"""\
 _standing=$({service.standing(cluster, host)})
@@ -123,6 +137,7 @@ fi
 
 
 def read(answer: PrintedValues) -> MasterState:
+    """Parse the output of the commands from `ask`."""
     metrics, agents = answer.metrics(), unpacked_agents(answer.first("slaves"))
     tasks = sum(metrics.get(f"master/tasks_{state}", 0) for state in ("staging", "starting", "running"))
 
@@ -131,6 +146,7 @@ def read(answer: PrintedValues) -> MasterState:
 
     return MasterState(
         standing=answer.first("standing"),
+        # The metric is a fallback for when the list of agents is missing.
         agents=sum(agent.get("active", True) or agent.get("deactivated", False) for agent in agents)
         or int(metrics.get("master/slaves_active", 0)),
         frameworks=int(metrics.get("master/frameworks_active", 0)),
@@ -145,22 +161,27 @@ def read(answer: PrintedValues) -> MasterState:
 
 
 def _is_cut_off(agent: Mapping[str, Any]) -> bool:
-    """A drained agent is reported as inactive too."""
+    """Return whether an agent has resources in use but no connection to the master."""
+    # The master also reports a drained (deactivated) agent as inactive, so `active` alone does not tell.
     is_connected = agent.get("active", True) or agent.get("deactivated", False)
     return not is_connected and any((agent.get("used_resources") or {}).values())
 
 
 def _repair(item: SetAside) -> str:
+    """Return the advice for a registry record that the master cannot read."""
     return f"set it again, or delete it as an admin: DELETE /set-aside?record={quote(item.id)} on the leading master"
 
 
 def unpacked_agents(word: str) -> list[dict[str, Any]]:
-    """The agents in the answer to `/slaves`; none if it is missing or cut off."""
+    """Return the agents in a compressed response of `/slaves`, or an empty list if it is missing or truncated."""
     return [agent for agent in unpacked(word).get("slaves") or () if isinstance(agent, dict)]
 
 
 def _subscribed(metrics: Mapping[str, float]) -> tuple[str, ...] | None:
-    """Metrics are named `master/frameworks/NAME/ID/subscribed`."""
+    """Return the names of the subscribed frameworks, or None if the master has no metrics for single frameworks.
+
+    These metrics are named `master/frameworks/NAME/ID/subscribed`.
+    """
     known = {name: value for name, value in metrics.items() if name.startswith("master/frameworks/")}
     if not known and metrics.get("master/frameworks_active") != 0:
         return None
@@ -168,7 +189,7 @@ def _subscribed(metrics: Mapping[str, float]) -> tuple[str, ...] | None:
 
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Masters | None:
-    """The verdict on Mesos; None if there are no masters, or if not all of them were asked."""
+    """Combine the states of all masters. Return None if there are no masters, or if not all of them were queried."""
     statuses = asked(cluster, Role.MASTER, hosts)
     if not statuses:
         return None
@@ -192,7 +213,10 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Masters | None:
 
 
 def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Files and links in every prefix that the host has had, the agent's too."""
+    """Return the configuration files and links to remove when Mesos is removed from a host.
+
+    They include the agent's files, and cover every `mesos.prefix` that the host has ever had.
+    """
     leftovers: list[Resource] = []
     for prefix in dict.fromkeys((*facts.mesos.prefixes, cluster.mesos.prefix)):
         before = replace(cluster, mesos=replace(cluster.mesos, prefix=prefix))
@@ -206,7 +230,10 @@ def _folders_in_use(facts: Facts) -> Folders:
 
 
 def _open_to_all(cluster: Cluster, host: Host) -> str:
-    """A framework can start tasks, which can run as any user."""
+    """Return what anyone can do at this master without credentials, or "" if it requires them.
+
+    Anyone who can register a framework can start tasks, and those can run as any user.
+    """
     flags = master_flags(cluster, host)
     closed = all(service.is_on(flags, f"authenticate_http_{name}") for name in ("frameworks", "readwrite"))
     return "" if closed else service.RUN_COMMANDS

@@ -1,7 +1,8 @@
-"""What an agent offers: the value of its flag `resources`, with its data disks.
+"""Builds and parses a Mesos agent's flag `resources`, which says what the agent offers to frameworks.
 
-The flag is `name:value;name:value`, or JSON if there are disks, which that form cannot express. An agent that is given
-any disk no longer measures its work_dir, so that one is listed too, with the size that the agent would have found.
+The flag usually has the form `name:value;name:value`. That form cannot express data disks, so an agent that has any
+gets JSON instead. Once the flag lists a disk, the agent no longer measures the space of its work_dir. So the work_dir
+is then listed too, with the size that the agent would have measured.
 """
 
 from __future__ import annotations
@@ -20,21 +21,30 @@ _DISK = re.compile(r"disk \((?:path|mount) (.+)\)")
 
 
 def flag(agent: MesosAgent, facts: Facts | None) -> str:
-    """Without facts, sizes that only the host knows are 0."""
+    """Return the value of an agent's flag `resources`.
+
+    `facts` is what the host has reported about itself. Without it, each disk size that the inventory does not give is
+    0.
+    """
     if not agent.disks:
         return ";".join(f"{name}:{value}" for name, value in agent.resources.items())
+
     present = amounts(facts.mesos.agent.flags.get("resources", "")) if facts and facts.mesos.agent else {}
 
     def measured(path: str) -> int:
         return facts.disks[path].size if facts and path in facts.disks else 0
 
     def at_least_present(name: str, megabytes: int) -> int:
-        """The size of ZFS and Btrfs varies, and an agent should not restart for that."""
+        """Return `megabytes`, or the size that the agent offers now if that is larger.
+
+        The size of a ZFS or Btrfs file system varies, and the agent should not be restarted when it shrinks.
+        """
         return max(megabytes, int(float(present.get(name, 0))))
 
     resources = dict(agent.resources)
     if not any(name.partition("(")[0] == "disk" for name in resources):
         resources["disk"] = str(at_least_present("disk", _offered_part(measured(agent.work_dir))))
+
     entries = [_entry(name, value) for name, value in resources.items()]
     for disk in agent.disks:
         size = disk.size or at_least_present(_name(disk), measured(disk.path))
@@ -44,7 +54,9 @@ def flag(agent: MesosAgent, facts: Facts | None) -> str:
 
 
 def amounts(text: str) -> dict[str, str]:
-    """The value of each name in a flag of either form. A data disk has a name such as `disk (mount /mnt/db)`."""
+    """Parse a flag of either form into the value of each resource. A data disk has a name like `disk (mount
+    /mnt/db)`.
+    """
     try:
         return dict(map(named_amount, json.loads(text)))
     except (ValueError, LookupError, TypeError, AttributeError):
@@ -53,17 +65,18 @@ def amounts(text: str) -> dict[str, str]:
 
 
 def disk_paths(text: str) -> list[str]:
-    """The data disks in a flag."""
+    """Return the paths of the data disks in a value of the flag."""
     return list(filter(None, map(disk_path, amounts(text))))
 
 
 def disk_path(name: str) -> str:
-    """The path in one of the names of `amounts`; "" unless it is a data disk."""
+    """Return the path in a data disk's name from `parse_amounts`, or "" for any other resource."""
     match = _DISK.fullmatch(name)
     return match[1] if match else ""
 
 
 def _offered_part(total: int) -> int:
+    """Return how many megabytes Mesos offers of a work_dir whose file system has `total` megabytes."""
     return total - _KEPT_FOR_THE_SYSTEM if total >= 2 * _KEPT_FOR_THE_SYSTEM else total // 2
 
 
@@ -72,9 +85,13 @@ def _name(disk: Disk) -> str:
 
 
 def _entry(name_and_role: str, value: str) -> dict[str, Any]:
-    """A `Resource` of Mesos. The inventory has checked the value."""
+    """Return a Mesos `Resource` as JSON data, from a name such as `cpus` or `cpus(ROLE)` and its value.
+
+    The value was already validated when the inventory was read.
+    """
     name, _, role = name_and_role.removesuffix(")").partition("(")
     entry: dict[str, Any] = {"name": name, "role": role} if role else {"name": name}
+
     if value.startswith("["):
         bounds = (pair.split("-") for pair in value[1:-1].split(","))
         ranges = [{"begin": int(begin), "end": int(end)} for begin, end in bounds]
@@ -85,11 +102,12 @@ def _entry(name_and_role: str, value: str) -> dict[str, Any]:
 
 
 def named_amount(entry: Mapping[str, Any]) -> tuple[str, str]:
-    """The name and the value of a `Resource` of Mesos, as `amounts` has them."""
+    """Return the name and the value of a Mesos `Resource`, in the form that `parse_amounts` uses."""
     name = entry["name"] if entry.get("role", "*") == "*" else f"{entry['name']}({entry['role']})"
     if source := entry.get("disk", {}).get("source"):
         kind = source["type"].lower()
         name = f"disk ({kind} {source[kind]['root']})"
+
     if "ranges" in entry:
         return name, "[" + ",".join(f"{pair['begin']}-{pair['end']}" for pair in entry["ranges"]["range"]) + "]"
     if "set" in entry:

@@ -1,4 +1,8 @@
-"""Mesos from OS packages, such as Clusterd's: the repository, its signing key, and the packages."""
+"""Installs Mesos from apt or RPM packages, such as those of Clusterd, a fork of Apache Mesos.
+
+The functions here do not touch the host. They return resources, which describe its desired state: the package
+repository, its signing key, and the packages.
+"""
 
 from __future__ import annotations
 
@@ -23,6 +27,10 @@ KEY_NAME = "signing key of Mesos' packages"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the repository and the packages that a host needs.
+
+    If the cluster does not install Mesos from packages, only remove a repository that an earlier run has added.
+    """
     if not facts.package_manager:
         return []
     if not isinstance(cluster.distribution, MesosPackages):
@@ -44,6 +52,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _apt_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
+    """Return the resources that add an apt repository. `key_url` is "" if it has no signing key."""
     desired: list[Resource] = []
     if "https://" in url or "https://" in key_url:
         desired.append(Packages(names=("ca-certificates",), manager="apt", proxy=environment(cluster)))
@@ -60,6 +69,7 @@ def _apt_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
 
 
 def _rpm_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
+    """Return the resources that add a dnf or yum repository. `key_url` is "" if it has no signing key."""
     repository = File(path=REPO, content=render(REPO, address=url, gpg_key=key_url))
     if not key_url:
         return [repository]
@@ -67,6 +77,7 @@ def _rpm_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
 
 
 def _no_repository(facts: Facts) -> Resource:
+    """Return the resource that removes the repository file, if mesosctl has written one."""
     if facts.package_manager == "apt":
         return FileReverted(path=SOURCES, notify=("apt-lists",))
     return FileReverted(path=REPO)

@@ -1,9 +1,13 @@
-"""The programs of Mesos, from the bundled runtime, a tarball, or packages, and Marathon's if the release has one: the
-guide's /usr/local/sbin and /usr/local/marathon.
+"""Installs the programs of Mesos on a host, and those of Marathon if the release includes them.
 
-Releases are unpacked next to each other below /opt/mesos. `current` leads to the one in use, and the prefix has links
-to its files. So a new release is activated with one rename, and running processes keep the files that they were started
-from. The previous release is kept, so that going back to it sends nothing.
+The inventory's `distribution` says where they come from: a tarball, OS packages, or the *bundled* runtime, which is
+mesosctl's own implementation of Mesos and Marathon. The functions here do not touch the host. They return resources,
+which describe its desired state.
+
+Releases are unpacked next to each other below /opt/mesos, and the symlink `current` points to the one in use. The
+prefix (`mesos.prefix`) and Marathon's home, by default /usr/local and /usr/local/marathon, hold symlinks to the files
+in `current`. So one rename activates a new release, and running processes keep the files that they were started from.
+The previous release is kept, so that a rollback needs no upload.
 """
 
 from __future__ import annotations
@@ -30,9 +34,9 @@ TITLE = "Mesos' programs"
 HOME = "/opt/mesos"
 CURRENT = f"{HOME}/current"
 MARATHON_RELEASE = f"{HOME}/marathon"
-"""Link to the bundled release whose Marathon and ingress run with Apache Mesos."""
+"""In a cluster with Apache Mesos, the symlink to the bundled release from which Marathon and the ingress run."""
 LINKER = "/etc/ld.so.conf.d/mesos.conf"
-"""Names the folder of libmesos.so to the linker, which knows /usr/local/lib only on Debian's systems."""
+"""The file that tells the linker where libmesos.so is. Only Debian-based systems search /usr/local/lib by default."""
 
 LIBRARIES = {
     "apt": ("libsasl2-modules", "libsvn1"),
@@ -46,8 +50,11 @@ class ReleasePart(NamedTuple):
     """The part of a release that is linked into one folder."""
 
     source: str
+    """The directory in the release that the links point into."""
     items: str
+    """The glob patterns of the files to link, relative to `source` and separated by spaces."""
     folders: str
+    """The subdirectories of the target folder in which the links are, separated by spaces."""
 
 
 MESOS = ReleasePart(
@@ -57,10 +64,11 @@ MESOS = ReleasePart(
 )
 MARATHON = ReleasePart(f"{CURRENT}/marathon", "bin/start examples/*", "bin examples")
 MARATHON_ALONE = MARATHON._replace(source=f"{MARATHON_RELEASE}/marathon")
-"""The bundled Marathon beside Apache Mesos."""
+"""The bundled Marathon in a cluster whose masters and agents are Apache Mesos."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return everything that a host needs in order to have Mesos' programs, in the order in which it is applied."""
     if not runs_mesos(host):
         return []
     return [
@@ -73,11 +81,12 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def bundled_release(cluster: Cluster) -> str:
-    """The link to the release that the cluster's bundled programs run from."""
+    """Return the path of the symlink to the release from which the cluster's bundled programs run."""
     return MARATHON_RELEASE if _has_apache_programs(cluster) else CURRENT
 
 
 def _has_apache_programs(cluster: Cluster) -> bool:
+    """Return whether masters and agents are Apache Mesos, as opposed to the bundled runtime."""
     source = cluster.distribution
     return runtime_of(cluster, source) == APACHE if isinstance(source, MesosTarball) else source != "bundled"
 
@@ -89,7 +98,7 @@ def _linker_path(cluster: Cluster) -> Resource:
 
 
 def _prerequisites(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Packages]:
-    """The packages of the host's system that the programs need."""
+    """Yield the OS packages that the programs need: Python, libraries and openssl."""
     if not facts.package_manager:
         return
     python = python_of(facts) if runs_bundled(cluster, host, facts) else None
@@ -103,12 +112,17 @@ def _prerequisites(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Packa
     elif isinstance(source, Clusterd):
         yield _of_system(cluster, facts, *LIBRARIES[facts.package_manager], *clusterd.libraries(facts))
 
-    if cluster.secure or cluster.mesos.tls:  # hosts query their own programs
+    # Scripts on the host need openssl to query the host's own programs over TLS.
+    if cluster.secure or cluster.mesos.tls:
         yield _of_system(cluster, facts, "openssl")
 
 
 def _releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """The release in use, and the bundled one beside it if only Marathon and the ingress run from that."""
+    """Return the resources that unpack a host's releases and point the symlinks to them.
+
+    With the bundled runtime there is one release. With another distribution, a host may get the bundled release in
+    addition, for Marathon and the ingress.
+    """
     source, services = cluster.distribution, runtime_programs.services_of(host)
     platform = platform_of(host, facts) if runs_bundled(cluster, host, facts) else None
     bundled = cluster.bundles.get(platform) if platform else None
@@ -125,12 +139,12 @@ def _releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _of_system(cluster: Cluster, facts: Facts, *names: str) -> Packages:
-    """Packages from the host's own sources."""
+    """Return the resource that installs packages from the repositories that the host already has."""
     return Packages(names=names, manager=facts.package_manager, proxy=environment(cluster), may_go_early=True)
 
 
 def links(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """The links into the present releases."""
+    """Return the resources that link the files of the releases in use into the prefix and into Marathon's home."""
     if not runs_mesos(host):
         return []
 
@@ -143,7 +157,8 @@ def links(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if is_apache:
         desired = [programs, sbin.linked(prefix), _libraries(prefix), *start_scripts.installed(prefix)]
     else:
-        # The start scripts for Apache's programs would be in the way of the links.
+        # First remove the start scripts that mesosctl installs for Apache Mesos, which would be in the way of the
+        # links.
         desired = [*start_scripts.undone(prefix), programs]
 
     if not host.has(Role.MARATHON):
@@ -156,14 +171,17 @@ def links(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _compiled_release(bundle: Bundle, link: str, services: tuple[str, ...]) -> list[Resource]:
-    """The host compiles its programs while it waits for the next stages. Shipping bytecode instead would make the
-    release depend on the control machine's Python."""
+    """Return the resources for a release of the bundled runtime, which the host also compiles to bytecode.
+
+    The host compiles it while it waits for the later stages of the run. Uploading bytecode instead would make the
+    release depend on the Python of the machine that runs mesosctl.
+    """
     precompile = f"lib/mesosctl/bin/python3 -I -m mesosctl.runtime.precompile {' '.join(services)}"
     return _release(bundle, link, services, warm_up=precompile)
 
 
 def _release(bundle: Bundle, link: str, services: tuple[str, ...], warm_up: str = "") -> list[Resource]:
-    """A release, and the link to it that the services use."""
+    """Return the resources that unpack a release and point `link` to it. `services` restart when the link changes."""
     return [
         Archive(source=bundle.path, sha256=bundle.sha256, path=f"{HOME}/{bundle.name}", warm_up=warm_up),
         Link(path=link, target=bundle.name, notify=services),
@@ -172,10 +190,11 @@ def _release(bundle: Bundle, link: str, services: tuple[str, ...], warm_up: str 
 
 @functools.lru_cache(maxsize=8)
 def _links(part: ReleasePart, prefix: str, *, is_unpacked: bool, must_exist: bool, is_apache: bool = False) -> Command:
-    """The links from a folder to the files of a release.
+    """Return the resource that keeps the links in `prefix` in step with the files of one part of a release.
 
-    `is_unpacked`: mesosctl installs the release, and so removes the links again. `must_exist`: it is a failure if the
-    release has none of these files. `is_apache`: it may have libraries, and start scripts of its own.
+    `is_unpacked` means that mesosctl has unpacked the release itself, so it also removes the links on revert. With
+    `must_exist`, the resource fails if the release has none of these files. `is_apache` means that the release is
+    Apache Mesos: its own start scripts are not linked, and links to its libraries are kept.
     """
     others = link_scripts.NO_SCRIPTS + link_scripts.LINKED_LIBRARIES.format(prefix=sh(prefix)) if is_apache else ""
     values = {**part._asdict(), "prefix": sh(prefix), "others": others}
@@ -195,7 +214,11 @@ def _links(part: ReleasePart, prefix: str, *, is_unpacked: bool, must_exist: boo
 
 
 def _libraries(prefix: str) -> Command:
-    """Fails with the names of all missing libraries, before a service is started."""
+    """Return the resource that ensures that Apache Mesos finds its shared libraries, before any service is started.
+
+    It links those that the release brings and the system lacks. If some are still missing, it fails with all their
+    names.
+    """
     missing = link_scripts.MISSING.format(prefix=sh(prefix))
     supply = link_scripts.SUPPLY.format(prefix=sh(prefix), source=CURRENT)
     return Command(
@@ -208,7 +231,10 @@ def _libraries(prefix: str) -> Command:
 
 
 def all_links(part: ReleasePart, folder: str) -> Command:
-    """All links from a `mesos.prefix` or a `marathon.home` into releases, so that they can be removed."""
+    """Return a resource that stands for all links from `folder` into a release. It is only for removing them.
+
+    `folder` is a `mesos.prefix` or a `marathon.home`.
+    """
     place = {"source": part.source, "prefix": sh(folder), "folders": part.folders}
     placed = link_scripts.PLACED.format(**place)
     return Command(

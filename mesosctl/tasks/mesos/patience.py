@@ -1,7 +1,9 @@
-"""The flags by which tasks and volumes outlast any absence of a bundled server (docs/reference/timeouts.md).
+"""Timeout flags that keep tasks and volumes alive, however long an agent or Marathon is down.
 
-The programs keep Apache's defaults, which end tasks after 15 minutes without their agent and after a week without
-Marathon. Every release knows these flags, and the inventory's take precedence.
+They are set only for the bundled runtime, which is mesosctl's own implementation of Mesos and Marathon. Its programs
+have the same defaults as Apache's, which kill tasks after 15 minutes without their agent, and after a week without
+Marathon. Every release of the runtime knows these flags, and flags in the inventory override them. See
+docs/reference/timeouts.md.
 """
 
 from __future__ import annotations
@@ -10,19 +12,27 @@ from mesosctl.model import Cluster
 from mesosctl.model.distribution import Capability
 
 FOREVER_WEEKS = 5200
-"""A century. Mesos has no word for "never", and counts nanoseconds in 63 bits, which ends at 292 years."""
+"""A century. Mesos has no value for "never", and its durations (nanoseconds in 63 bits) overflow at 292 years."""
 FOREVER_SECONDS = FOREVER_WEEKS * 7 * 24 * 3600
 
 
 def agent_flags(cluster: Cluster) -> dict[str, str]:
+    """Return the flag that makes executors wait indefinitely for their agent to come back."""
     return {"recovery_timeout": f"{FOREVER_WEEKS}weeks"} if cluster.can(Capability.ENDLESS_ABSENCE) else {}
 
 
 def master_flags(cluster: Cluster) -> dict[str, str]:
-    """A master that has forgotten an agent calls its tasks unknown, and Marathon would kill them when they return."""
+    """Return the flag that keeps the master from forgetting an unreachable agent.
+
+    A master that has forgotten an agent reports its tasks as unknown, and Marathon would kill them when the agent
+    returns.
+    """
     return {"registry_max_agent_age": f"{FOREVER_WEEKS}weeks"} if cluster.can(Capability.ENDLESS_ABSENCE) else {}
 
 
 def marathon_flags(*, bundled: bool) -> dict[str, str]:
-    """A framework that has timed out loses its id, and with it the reservations of all its volumes."""
+    """Return the flag that keeps the master from removing Marathon's framework while Marathon is down.
+
+    A framework that has timed out loses its id, and with it the reservations of all its volumes.
+    """
     return {"failover_timeout": str(FOREVER_SECONDS)} if bundled else {}

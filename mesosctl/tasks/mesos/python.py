@@ -1,4 +1,9 @@
-"""The Python of a host that runs the bundled runtime: an existing one that is new enough, or the OS package."""
+"""Decides which hosts run the bundled runtime, and which Python it uses there.
+
+The bundled runtime is mesosctl's own implementation of Mesos and Marathon, written in Python. It uses an interpreter
+that the host already has, if one is new enough. Otherwise mesosctl installs the operating system's package. The
+decisions are made from `Facts`, which is what a host has reported about itself.
+"""
 
 from __future__ import annotations
 
@@ -13,15 +18,18 @@ from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.mesos.tarball import BUNDLED, runtime_of
 
 OLDEST = (3, 11)
+"""The oldest Python version that the runtime supports."""
 RHEL_PACKAGES = ("python3.12", "python3.11")
-"""Those of RHEL 8 and 9. Red Hat retired python3.11 in May 2026."""
+"""The Python packages that RHEL 8 and 9 offer. Red Hat retired python3.11 in May 2026."""
 PYTHON_312_SINCE = {8: 10, 9: 4}
 """The first minor release that has python3.12, by major release."""
 
 
 class Python(NamedTuple):
-    """An interpreter: its real path, its version, and the OS package that contains it ("" if mesosctl would install
-    none)."""
+    """A Python interpreter on a host.
+
+    `path` is its real path. `package` is the OS package that contains it, or "" if mesosctl would install no package.
+    """
 
     path: str
     version: tuple[int, int]
@@ -29,13 +37,16 @@ class Python(NamedTuple):
 
 
 def runs_mesos(host: Host) -> bool:
-    """Whether a host needs a release of Mesos. Apache's Marathon does, because it loads the library."""
+    """Return whether a host needs a release of Mesos. Even Apache's Marathon needs one, because it loads libmesos."""
     return any(host.has(program.role) for program in runtime_programs.ALL)
 
 
 def runs_bundled(cluster: Cluster, host: Host, facts: Facts) -> bool:
-    """Whether a host runs programs of the bundled runtime. Its Marathon and its ingress belong to every
-    distribution."""
+    """Return whether mesosctl installs the bundled runtime on a host.
+
+    The bundled Marathon and ingress are also used with other distributions of Mesos, unless the operator has supplied a
+    Marathon. A tarball that itself contains the bundled runtime needs no second copy.
+    """
     source = cluster.distribution
     if source == "bundled":
         return runs_mesos(host)
@@ -51,7 +62,10 @@ def has_own_marathon(cluster: Cluster, host: Host, facts: Facts) -> bool:
 
 
 def python_of(facts: Facts) -> Python | None:
-    """The interpreter for the runtime, or None if neither the host nor its release has one."""
+    """Return the interpreter for the runtime, or None if the host has no suitable one and its OS has no such package.
+
+    The first installed interpreter that is new enough is preferred.
+    """
     packaged = _packaged(facts)
     for python in _present(facts):
         if _has_choice(facts) and (name := python.path.removeprefix("/usr/bin/")) in RHEL_PACKAGES:
@@ -61,7 +75,7 @@ def python_of(facts: Facts) -> Python | None:
 
 
 def advice(facts: Facts) -> tuple[str, str] | None:
-    """Why the runtime's Python on a host is a poor choice, and what to do about it; None if it is a good one."""
+    """Return (problem, fix) if the runtime's Python on a host is retired or a pre-release. Otherwise return None."""
     python = python_of(facts)
     version = dict(facts.pythons).get(python.path, "") if python else ""
     then = "then run mesosctl bootstrap, which moves the runtime to it"
@@ -73,7 +87,7 @@ def advice(facts: Facts) -> tuple[str, str] | None:
 
 
 def platform_of(host: Host, facts: Facts) -> Platform | None:
-    """The platform of a host's runtime; None if the host does not need one, or has no Python."""
+    """Return the platform for which a host's runtime is packed, or None if it needs no runtime or has no Python."""
     python = python_of(facts)
     if not python or not runs_mesos(host):
         return None
@@ -83,6 +97,7 @@ def platform_of(host: Host, facts: Facts) -> Platform | None:
 
 
 def _present(facts: Facts) -> Iterator[Python]:
+    """Yield the host's installed interpreters that are new enough."""
     for path, version in facts.pythons:
         match = re.match(r"(\d+)\.(\d+)", version)
         if match and (number := (int(match[1]), int(match[2]))) >= OLDEST:
@@ -90,16 +105,17 @@ def _present(facts: Facts) -> Iterator[Python]:
 
 
 def _has_choice(facts: Facts) -> bool:
-    """Whether the system is one that has the RHEL_PACKAGES."""
+    """Return whether the system is RHEL 8 or 9 or a derivative, which offers the `RHEL_PACKAGES`."""
     return facts.family == "redhat" and facts.os_version.partition(".")[0] in map(str, PYTHON_312_SINCE)
 
 
 def _packaged(facts: Facts) -> Python | None:
-    """The package to install. The repositories of an old minor release of RHEL may be held to that release."""
+    """Return the Python that the host's operating system offers as a package, or None if no suitable one is known."""
     major, _, minor = facts.os_version.partition(".")
     release = int(major or 0)
 
     if _has_choice(facts):
+        # An old minor release of RHEL may be pinned to its own repositories, which lack python3.12.
         is_old = minor.isdigit() and int(minor) < PYTHON_312_SINCE[release]
         package = facts.offered_python or ("python3.11" if is_old else "python3.12")
         return Python(f"/usr/bin/{package}", (3, int(package.rpartition(".")[2])), package)

@@ -1,4 +1,7 @@
-"""The logins with which agents pull images (`docker.logins`), in the format of Docker's config.json."""
+"""Gives Mesos agents the credentials for Docker registries from the inventory's `docker.logins`.
+
+They are written to a file in the format of Docker's config.json, which the agent reads when it pulls an image.
+"""
 
 from __future__ import annotations
 
@@ -8,10 +11,11 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.tasks.common import configuration_directory
 
 FILE = "registry-logins.json"
-"""In the configuration directory. Only root reads it, and no task gets a copy."""
+"""The file's name in Mesos' configuration directory. Only root can read it, and no task gets a copy."""
 
 
 def files(cluster: Cluster, host: Host) -> dict[str, str]:
+    """Return the file's content under its name, or nothing if the host has no agent or there are no credentials."""
     if not (cluster.docker.logins and host.has(Role.AGENT)):
         return {}
     logins = {

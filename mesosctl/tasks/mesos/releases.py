@@ -1,7 +1,10 @@
-"""Removes old releases of Mesos from a host, once all its processes run from the present one.
+"""Removes old releases of Mesos from /opt/mesos on a host, after its services have restarted with the current one.
 
-The previous release stays, so that going back to it sends nothing, and so does the one from before an upgrade that can
-be rolled back. An executor may still run from an older release, which is removed once the executor has ended.
+Some releases are kept besides the current one: the previous release, so that going back to it needs no upload, and the
+release from before an upgrade that can still be rolled back. An older release also stays for as long as an executor
+runs from it.
+
+The functions here return resources: shell commands that check a host's state and change it.
 """
 
 from __future__ import annotations
@@ -18,7 +21,8 @@ TITLE = "Releases of Mesos"
 FORMER_LINK, FORMER_MARATHON = kept_copy(CURRENT), kept_copy(MARATHON_RELEASE)
 """Links to the releases from before an upgrade, until it is finalized."""
 
-# The loop spares most hosts the pipeline: nothing is outdated without two releases besides the present one.
+# Defines the shell function `outdated`, which prints the releases that can be removed. Its first loop is a shortcut for
+# most hosts: nothing can be outdated unless there are at least two releases besides the current one.
 _OUTDATED = f"""\
 outdated() {{
 	others=0
@@ -34,18 +38,24 @@ outdated() {{
 }}
 """
 _DROP = """remove_unpacked {release} && forget - "created "{release} && ascend - {release}"""
-"""Functions of the program's prelude keep the host's notes correct."""
+"""Deletes a release, and its entry in the host's manifest of what mesosctl has created.
+
+The shell functions are defined at the top of every script that mesosctl runs on a host.
+"""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Removed in Marathon's stage if the host has one, because Marathon restarts last."""
+    """Return the resource that removes old releases, unless the host runs Marathon.
+
+    Marathon is the last service to restart, so on its hosts the old releases are removed together with that later step.
+    """
     if host.has(Role.MARATHON) or not runs_mesos(host):
         return []
     return [outdated()]
 
 
 def outdated() -> Command:
-    """The releases that no process runs from, except the previous one."""
+    """Return the resource that removes each release that is neither in use nor kept for a rollback."""
     return Command(
         name=f"removal of outdated releases in {HOME}",
         check=_OUTDATED + '[ -z "$(outdated)" ]',
@@ -54,7 +64,9 @@ def outdated() -> Command:
 
 
 def all_releases() -> Command:
-    """All releases, to be removed once no link leads to them."""
+    """Return a resource that stands for all releases. It is only for removing them, after the links into them are
+    gone.
+    """
     drop = _DROP.format(release="${mark%/*}")
     links = "; ".join(_DROP.format(release=link) for link in (CURRENT, MARATHON_RELEASE))
     return Command(

@@ -1,6 +1,8 @@
-"""Builds with CMake, such as Clusterd's, install mesos-master and mesos-agent in `bin`, those with autotools in `sbin`.
+"""Links mesos-master and mesos-agent into PREFIX/sbin if a build of Mesos has installed them in PREFIX/bin.
 
-Links make the first kind look like the second, so that units, start scripts and checks know only one place.
+Builds made with autotools use `sbin`, and builds made with CMake, such as Clusterd's, use `bin`. With the links,
+systemd units, start scripts and checks need to know only one place. Each link is recorded in the host's manifest of
+what mesosctl has created, so that only those links are removed later.
 """
 
 from __future__ import annotations
@@ -9,12 +11,13 @@ from mesosctl.resources.types import Command
 from mesosctl.templates.filters import sh
 
 _EACH = "for name in mesos-master mesos-agent; do path={prefix}/sbin/$name program={prefix}/bin/$name\n{body}\ndone"
+"""A shell loop that runs `{body}` for both programs, with `$path` in `sbin` and `$program` in `bin`."""
 _LACKS = '[ ! -e "$path" ] && [ -e "$program" ]'
 _OURS = '[ -L "$path" ] && recorded "linked $path"'
 
 
 def linked(prefix: str) -> Command:
-    """A link for each program that is only in `bin`."""
+    """Return the resource that creates a link in `sbin` for each program that is only in `bin`."""
     link = 'parents "$path" && record "linked $path" && ln -sfn "../bin/$name" "$path" || exit 1'
     return Command(
         name=_name(prefix),
@@ -24,7 +27,7 @@ def linked(prefix: str) -> Command:
 
 
 def all_links(prefix: str) -> Command:
-    """Those links, so that they can be removed."""
+    """Return a resource that stands for the links that `link_programs` has created. It is only for removing them."""
     remove = 'rm "$path" && forget - "linked $path" && ascend - "$path" || exit 1'
     return Command(
         name=_name(prefix),

@@ -1,8 +1,12 @@
-"""Authentication, authorization and TLS of Mesos: the files, and the flags that name them.
+"""Builds the files and flags for authentication, authorization and TLS of Mesos masters and agents.
 
-Credentials are files of JSON with mode 0600 ("Authentication" and "SSL" of Apache Mesos' documentation). Masters have
-all of the inventory's. An agent has its own and, unless `logins` gives it their hashes, those of the operators. The key
-that an agent signs its executors' tokens with is made on its host and never leaves it.
+Credentials are JSON files with mode 0600, as "Authentication" and "SSL" in Apache Mesos' documentation describe. A
+master gets all credentials of the inventory. An agent gets its own, and also those of the operators, unless it has
+their hashes in a login file (see the module `logins`). The key with which an agent signs its executors' tokens is
+created on its host and never leaves it.
+
+`cluster.vault` holds the secrets that mesosctl generates for a cluster with `secure: true`. While they are being
+rotated, it has two *generations* of them. `cluster.moving` is true while an open cluster is being secured.
 """
 
 from __future__ import annotations
@@ -30,28 +34,30 @@ READ_BY = {
     "key.pem": ("mesos-master", "mesos-agent", "marathon"),
     "ca.pem": ("mesos-master", "mesos-agent", "marathon"),
 }
-"""The files of the configuration directory, with the services whose process has read them."""
+"""For each file in the configuration directory, the services that read it when they start."""
 SEEDS = "seeds.json"
-"""On masters: what `recover secrets` needs to derive the passwords of agents again. No service reads it."""
+"""A file on masters from which `mesosctl recover secrets` derives the agents' passwords again. No service reads it."""
 REVOKED = "revoked-certificates"
-"""The fingerprints of the certificates of removed hosts. The bundled programs read it at every connection."""
+"""The file with the fingerprints of removed hosts' certificates. mesosctl's own runtime reads it at every
+connection.
+"""
 SECRET = frozenset({"credentials", "credential", "http_credentials", "key.pem", SEEDS})
-"""Those of them that hold keys or passwords."""
+"""The files that hold keys or passwords."""
 PUBLIC = frozenset({"ca.pem", REVOKED})
-"""Those that the executors of every user read."""
+"""The files that executors must be able to read, whichever user they run as."""
 DOWNGRADE = "LIBPROCESS_SSL_SUPPORT_DOWNGRADE"
-"""Turns on TLS beside plain HTTP, on the same port."""
+"""The variable that makes a program accept plain HTTP as well as TLS, on the same port."""
 EXECUTOR_KEY = "executor_key"
 CIPHERS = ":".join(
     f"ECDHE-{key}-{cipher}"
     for cipher in ("AES128-GCM-SHA256", "AES256-GCM-SHA384", "AES128-SHA")
     for key in ("ECDSA", "RSA")
 )
-"""For Apache Mesos, whose own choice has none for keys of elliptic curves, and none that Python's clients accept."""
+"""The TLS ciphers for Apache Mesos. Its default list has none for elliptic-curve keys, and none that Python accepts."""
 
 
 def files(cluster: Cluster, host: Host) -> dict[str, str]:
-    """The files of a host."""
+    """Return the credentials, ACLs and TLS files that a host needs, as a mapping from file name to content."""
     contents: dict[str, str] = {}
 
     granted = cluster.mesos.authentication
@@ -73,10 +79,13 @@ def files(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def _of_master(cluster: Cluster, granted: Authentication) -> dict[str, str]:
+    """Return a master's file of credentials and, if the cluster uses login files, the file `SEEDS`."""
     credentials, vault = {**_operators(granted), **granted.credentials}, cluster.vault
     if logins.agents_have_own(cluster):
-        del credentials[AGENT]  # it is one of the logins, where it can end without a restart
+        # The shared agent credential goes into the login file instead, from which it can be removed without a restart.
+        del credentials[AGENT]
     contents = {"credentials": _several(cluster, credentials)}
+
     if vault and logins.are_used(cluster):
         generations = [
             {"seed": generation.seed, AGENT: generation.passwords[AGENT]} for generation in vault.generations
@@ -86,38 +95,45 @@ def _of_master(cluster: Cluster, granted: Authentication) -> dict[str, str]:
 
 
 def _of_agent(cluster: Cluster, granted: Authentication, host: Host) -> dict[str, str]:
+    """Return an agent's files: `credential`, with which it registers, and `http_credentials`, which its API accepts."""
     principal, contents = agent_principal(host.name), {}
     passwords = cluster.vault.derived_passwords(principal) if cluster.vault and logins.are_used(cluster) else ()
+
     if logins.agents_have_own(cluster) and host.name not in cluster.shared_login.agents:
         contents["credential"] = json.dumps({"principal": principal, "secret": passwords[0]})
     elif granted.agents:
         contents["credential"] = json.dumps(_one(granted.agents, granted.credentials[granted.agents]))
+
     if granted.operators != "none":
-        # With logins, the host reads its own agent's metrics with a password that is valid for that nowhere else.
+        # If login files are used, this file only lets the host read its own agent's metrics. The password is valid for
+        # the metrics of no other host.
         own = [{"principal": METRICS, "secret": password} for password in passwords]
         contents["http_credentials"] = _listing(own) if own else _several(cluster, logins.admins_of_agents(cluster))
     return contents
 
 
 def _operators(granted: Authentication) -> Mapping[str, Secret]:
-    """The credentials of people and other frameworks, which belong to none of the cluster's programs."""
+    """Return the credentials of people and other frameworks: all except those of the agents and of Marathon."""
     own = (granted.agents, granted.marathon)
     return {principal: secret for principal, secret in granted.credentials.items() if principal not in own}
 
 
 def operator(cluster: Cluster) -> tuple[str, Secret] | None:
-    """The first credential that is meant for people and tools."""
+    """Return (principal, secret) of the first credential that is meant for people and tools, or None."""
     granted = cluster.mesos.authentication
     return next(iter(_operators(granted).items()), None) if granted else None
 
 
 def _several(cluster: Cluster, credentials: Mapping[str, Secret]) -> str:
-    """The secrets of a principal: during a rotation the old and the new one. Apache Mesos would accept only the last,
-    so it gets the one in use."""
+    """Return the content of a file of credentials.
+
+    During a rotation, each generated principal is listed with both its old and its new password. Apache Mesos would
+    accept only the last entry of a principal, so it gets only the password in use.
+    """
     vault = cluster.vault if cluster.can(Capability.TWO_PASSWORDS) else None
     entries = [_one(*credential) for credential in credentials.items()]
     for generation in vault.generations[1:] if vault else ():
-        # In a fixed order: a vault that was read from the masters must give the same file.
+        # The order is fixed, so that a vault that was recovered from the masters gives the same file.
         others = ((name, generation.passwords[name]) for name in (OPERATOR, AGENT, MARATHON))
         entries += [{"principal": name, "secret": password} for name, password in others if name in credentials]
     return _listing(entries)
@@ -132,7 +148,7 @@ def _one(principal: str, secret: Secret) -> dict[str, str]:
 
 
 def master_flags(cluster: Cluster, directory: str) -> dict[str, str]:
-    """The flags of masters; `directory` is where their files are."""
+    """Return the security flags and TLS variables of masters. `directory` is where their files are."""
     granted = cluster.mesos.authentication
     flags = variables(cluster, directory)
     if granted:
@@ -150,7 +166,7 @@ def master_flags(cluster: Cluster, directory: str) -> dict[str, str]:
 
 
 def agent_flags(cluster: Cluster, directory: str) -> dict[str, str]:
-    """The flags of agents."""
+    """Return the security flags and TLS variables of agents. `directory` is where their files are."""
     granted = cluster.mesos.authentication
     flags = variables(cluster, directory)
     if granted:
@@ -166,14 +182,18 @@ def agent_flags(cluster: Cluster, directory: str) -> dict[str, str]:
 
 
 def _asked(cluster: Cluster, flags: dict[str, str]) -> dict[str, str]:
-    """While a cluster is being secured, credentials are accepted but not required. Once it is secure, JSONP is
-    refused."""
+    """Return `flags`, adjusted to how far the cluster has been secured.
+
+    While the cluster is being secured, the `authenticate_*` flags are dropped, so that credentials are accepted but not
+    required. Once it is secure, JSONP is turned off.
+    """
     if not cluster.moving:
         return flags | ({"jsonp": "false"} if cluster.secure and cluster.can(Capability.BROWSER_PROTECTION) else {})
     return {flag: value for flag, value in flags.items() if not flag.startswith("authenticate_")}
 
 
 def _common(cluster: Cluster, granted: Authentication, directory: str) -> dict[str, str]:
+    """Return the flags for ACLs and HTTP authentication, which masters and agents share."""
     flags = {"acls": f"file://{directory}/acls.json"} if acls.content(cluster) else {}
     if granted.operators != "none":
         flags["authenticate_http_readwrite"] = "true"
@@ -183,7 +203,7 @@ def _common(cluster: Cluster, granted: Authentication, directory: str) -> dict[s
 
 
 def variables(cluster: Cluster, directory: str) -> dict[str, str]:
-    """The variables for TLS, for masters, agents and Marathon."""
+    """Return the environment variables that turn on TLS for masters, agents and Marathon; none if TLS is off."""
     tls = cluster.mesos.tls
     if not tls:
         return {}
@@ -201,7 +221,8 @@ def variables(cluster: Cluster, directory: str) -> dict[str, str]:
         environment["LIBPROCESS_SSL_REVOKED_FILE"] = f"{directory}/{REVOKED}"
     if tls.ca:
         environment |= {"LIBPROCESS_SSL_CA_FILE": f"{directory}/ca.pem", "LIBPROCESS_SSL_VERIFY_SERVER_CERT": "true"}
-        # A host that is configured by name has no address in its certificate. Agents are only if a master is.
+        # The certificate of a host that is configured by name contains no IP address. Checking the masters is enough,
+        # because agents are configured by name only if a master is.
         masters = cluster.with_role(Role.MASTER)
         if masters and all(is_address(host.address) for host in masters):
             environment["LIBPROCESS_SSL_VERIFY_IPADD"] = "true"
@@ -209,8 +230,11 @@ def variables(cluster: Cluster, directory: str) -> dict[str, str]:
 
 
 def executor_key(cluster: Cluster, host: Host, directory: str, facts: Facts) -> Resource:
-    """The key for the tokens that executors show to their agent, created if it is missing. It moves with
-    `mesos.prefix`, because running executors have tokens that are signed with it."""
+    """Return the resource that creates the key with which an agent signs its executors' tokens, if it is missing.
+
+    If `mesos.prefix` has changed, the existing key is copied to the new place, because running executors hold tokens
+    that were signed with it. On a host that needs no key, the resource removes it.
+    """
     path = f"{directory}/{EXECUTOR_KEY}"
     granted = cluster.mesos.authentication
     if not (granted and granted.operators != "none" and host.has(Role.AGENT)):

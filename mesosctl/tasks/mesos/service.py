@@ -1,7 +1,12 @@
-"""The services of masters and agents, and the commands that query them over their own HTTP APIs.
+"""The services of Mesos masters and agents, and the shell commands with which a host queries them over HTTP.
 
-The units start the programs of any distribution through a script that reads the guide's environment files. Endpoints:
-docs/endpoints of Apache Mesos, `/redirect` and `/metrics/snapshot`.
+Nothing here touches a host. The first half of the module returns resources, which describe a host's desired state:
+systemd units or init scripts, and the services themselves. The units start the programs through a launcher script that
+reads the environment files, so they work for every distribution of Mesos.
+
+The second half returns shell commands for readiness checks and for `mesosctl status`. They use endpoints such as
+`/redirect` and `/metrics/snapshot`, which Apache Mesos describes in docs/endpoints. "Bundled" refers to mesosctl's own
+implementation of Mesos.
 """
 
 from __future__ import annotations
@@ -33,30 +38,35 @@ LAUNCHER = "/usr/local/sbin/mesos-service"
 TASKS_UNIT = "/etc/systemd/system/mesos-tasks.service"
 STOP_TASKS = "/usr/local/sbin/mesos-stop-tasks"
 STOP_TASKS_SECONDS = 360
-"""How long a shutdown of the host waits for the agent, which grants its tasks at most 300."""
+"""How long a shutdown of the host waits for the agent. The agent gives its tasks at most 300 seconds to stop."""
 MASTER, AGENT = PROGRAMS[Role.MASTER], PROGRAMS[Role.AGENT]
 RUN_COMMANDS = "run commands on the agents as root"
-"""What everyone may do at masters, agents and Marathon that require no credentials."""
+"""Words for warnings: what anyone can do if a master, an agent or Marathon requires no credentials."""
 READY_TIMEOUT = 300
-"""Seconds until a started master knows the leader, or a started agent is registered."""
+"""How many seconds a started master may take to learn who leads, or a started agent to register."""
 
 
 class MesosUnit(NamedTuple):
+    """The values that are filled into the template of a master's or agent's systemd unit."""
+
     cluster: str
     launcher: str
     nofile: int
     directories: tuple[str, ...]
-    """Their file systems are mounted before the service starts."""
+    """The directories whose file systems must be mounted before the service starts."""
     mount_points: tuple[str, ...]
-    """The service does not start while one is not mounted: a database would find its volume empty."""
+    """The mount points of data disks. The service starts only if all are mounted, or a database would find its volume
+    empty.
+    """
     control_group: str
-    """Created before each start of the agent; "" for none."""
+    """The cgroup that is created before each start of the agent, or "" for none."""
     controllers: str
     stops_tasks: bool
-    """Whether it starts the unit that stops the tasks at a shutdown."""
+    """Whether the unit also starts `TASKS_UNIT`, which stops the tasks when the host shuts down."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the unit files or init scripts for a host's master and agent, and remove those of roles that it lacks."""
     programs = programs_of(host)
 
     removals: list[Resource] = []
@@ -76,7 +86,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _launcher(cluster: Cluster, programs: tuple[str, ...]) -> Resource:
-    """The script with which the units read the environment files and start a program."""
+    """Return the launcher script, with which the units read the environment files and start a program."""
     if not programs:
         return FileReverted(path=LAUNCHER)
 
@@ -108,7 +118,10 @@ def _stops_tasks(cluster: Cluster, host: Host) -> bool:
 
 
 def _shutdown_files(cluster: Cluster, host: Host) -> list[Resource]:
-    """The unit that lets the agent stop its tasks when the host shuts down. It starts together with the agent."""
+    """Return the unit and the script that make the agent stop its tasks when the host shuts down.
+
+    That unit starts together with the agent. On a host that does not need them, both files are removed.
+    """
     if not _stops_tasks(cluster, host):
         return [FileReverted(path=STOP_TASKS), FileReverted(path=TASKS_UNIT)]
 
@@ -150,11 +163,13 @@ def _unit_path(program: str, facts: Facts) -> str:
 
 
 def _retired(program: str, facts: Facts) -> list[Resource]:
-    """Removes a program from hosts without its role. Its data stay."""
+    """Return the resources that remove a program's service from a host without that role. Its data are kept."""
     removals: list[Resource] = [
         ServiceRemoved(name=program, manager=facts.init),
         FileReverted(path=_unit_path(program, facts)),
     ]
+
+    # Tasks outlive an agent that is merely stopped, so they have to be stopped first.
     if program == AGENT and AGENT in facts.enabled:
         functions = task_functions(facts)
         name = f"tasks of {AGENT} have ended"
@@ -163,13 +178,16 @@ def _retired(program: str, facts: Facts) -> list[Resource]:
 
 
 def task_functions(facts: Facts) -> str:
-    """The text of end_tasks.sh, for the agent that a host has now."""
+    """Return the shell functions of end_tasks.sh, set up for the agent that is now configured on the host."""
     script = without_comments(importlib.resources.files(__package__).joinpath("end_tasks.sh").read_text())
     return f"manager={facts.init} work_dir={sh(''.join(work_dir(facts.mesos.agent)))}\n{script}"
 
 
 def master(cluster: Cluster, host: Host, facts: Facts) -> Service:
-    """The service of a master. It is `leader` or `follower` as soon as it knows the leader."""
+    """Return the resource for a master's service. It is ready as soon as the master knows which master leads.
+
+    The resource starts a stopped service only if it replaces a master that mesosctl did not start (a "stranger").
+    """
     member = standing(cluster, host)
     return Service(
         name=MASTER,
@@ -184,7 +202,7 @@ def master(cluster: Cluster, host: Host, facts: Facts) -> Service:
 
 
 def agent(cluster: Cluster, host: Host, facts: Facts) -> Service:
-    """The service of an agent; it is ready when the leading master lists it."""
+    """Return the resource for an agent's service. It is ready when the agent has registered with the leading master."""
     return Service(
         name=AGENT,
         manager=facts.init,
@@ -198,10 +216,11 @@ def agent(cluster: Cluster, host: Host, facts: Facts) -> Service:
 
 
 def registered(cluster: Cluster, host: Host) -> str:
-    """A sh command that succeeds once the host's agent is registered with the leading master.
+    """Return a shell command that succeeds once the host's agent is registered with the leading master.
 
-    Apache's agents call themselves registered as soon as they have found a master, even if it refuses them. So the
-    master is asked as well, unless the host has no login for that: then its agent is the bundled one, which is exact.
+    An Apache Mesos agent reports that it is registered as soon as it has found a master, even if that master refuses
+    it. So the command also asks the masters. It skips this if the cluster uses login files: the host then has no
+    credential for the masters, and its agent is the bundled one, whose report is reliable.
     """
     says_so = f"""{agent_metrics(cluster, host)} | grep -q '"slave/registered":1'"""
     return says_so if logins.are_used(cluster) else f"{says_so} && {_listed(cluster)}"
@@ -209,15 +228,17 @@ def registered(cluster: Cluster, host: Host) -> str:
 
 @once_per_cluster
 def _listed(cluster: Cluster) -> str:
-    """A sh command for hosts with an agent: it succeeds if the leading master has a connection to that agent.
+    """Return a shell command for an agent's host that succeeds if the leading master is connected to that agent.
 
-    The masters are asked for this agent alone, by the id that it has written down: the answer about all is long. The
-    ones that do not lead answer with a redirect. One that is drained is never `active`. Masters that accept no
-    credential of the host leave only the agent's word.
+    The command reads the agent's id from its work_dir, and asks each master about that agent only, because the list of
+    all agents is long. Masters that do not lead answer with a redirect. A drained agent is never `active`, so
+    `deactivated` counts too. So does a response of 401 or 403: if the masters reject the host's credential, the agent's
+    own report has to do.
     """
     flags = agent_flags(cluster, cluster.with_role(Role.AGENT)[0])
     agent_id = f'"$(basename "$(readlink {sh(flags["work_dir"])}/meta/slaves/latest)")"'
     own = {"http_credentials": flags.get("http_credentials", "")}
+
     asked = [
         _get({**master_flags(cluster, master), **own}, f"/slaves?slave_id='{agent_id}'", "http_credentials")
         for master in cluster.with_role(Role.MASTER)
@@ -228,10 +249,11 @@ def _listed(cluster: Cluster) -> str:
 
 @once_per_cluster
 def _no_master(cluster: Cluster) -> str:
-    """Return the command for `Service.needs` that says why no agent can register.
+    """Return the shell command for `Service.needs`, which explains why an agent cannot register.
 
-    It asks each master which one leads. If none does, it is still worth waiting while any master runs. An overloaded
-    one may not answer in time, so it is enough that its port accepts a connection.
+    It prints nothing if any master knows a leader. Otherwise it prints the reason, and exits with 75 ("keep waiting")
+    if any master is running. An overloaded master may not answer in time, so it counts as running if its port accepts a
+    connection.
     """
     hosts = cluster.with_role(Role.MASTER)
     masters = [master_flags(cluster, host) for host in hosts]
@@ -253,14 +275,17 @@ def log_file(cluster: Cluster, program: str) -> str:
 
 
 def work_dir(program: Configured | None) -> tuple[str, ...]:
-    """The directory in which a program on a host keeps its data, if it has one."""
+    """Return the work_dir of a program that is configured on a host, as a tuple with one path or none."""
     path = program.flags.get("work_dir", "") if program else ""
     return (path,) if path else ()
 
 
 def standing(cluster: Cluster, host: Host) -> str:
-    """A sh command that prints the state of the host's master, `leader` or `follower`, or nothing if it knows no
-    leader: `/redirect` leads to the leader."""
+    """Return a shell command that prints `leader` or `follower` for the host's master, or nothing if it knows no
+    leader.
+
+    The command looks at where `/redirect` points, which is always the leader.
+    """
     flags = master_flags(cluster, host)
     own = re.escape(_advertised(flags))
 
@@ -272,7 +297,7 @@ def standing(cluster: Cluster, host: Host) -> str:
 
 
 def leader(cluster: Cluster, host: Host) -> str:
-    """A sh command that prints the address and port of the master that the host's master takes for the leader."""
+    """Return a shell command that prints HOST:PORT of the master that the host's master regards as the leader."""
     location = sh(r"s|^[Ll]ocation: [a-z:]*//||p")
     return f"{_get(master_flags(cluster, host), '/redirect', 'credentials')} | sed -n {location}"
 
@@ -300,40 +325,41 @@ def _advertised(flags: Mapping[str, str]) -> str:
 
 
 def master_metrics(cluster: Cluster, host: Host) -> str:
-    """A sh command that prints the answer of the host's master to `/metrics/snapshot`."""
+    """Return a shell command that prints the response of the host's master to `/metrics/snapshot`."""
     return _get(master_flags(cluster, host), "/metrics/snapshot", "credentials")
 
 
 def agents(cluster: Cluster, host: Host) -> str:
-    """A sh command that prints the answer of the host's master to `/slaves`."""
+    """Return a shell command that prints the response of the host's master to `/slaves`."""
     return _get(master_flags(cluster, host), "/slaves", "credentials")
 
 
 def master_set_aside(cluster: Cluster, host: Host) -> str:
-    """A sh command that prints the records of the registry that the host's master cannot read."""
+    """Return a shell command that prints the registry records that the host's master cannot read."""
     return _get(master_flags(cluster, host), "/set-aside", "credentials")
 
 
 def frameworks(cluster: Cluster, host: Host) -> str:
-    """A sh command that prints what the host's master answers to `/frameworks`."""
+    """Return a shell command that prints the response of the host's master to `/frameworks`."""
     return _get(master_flags(cluster, host), "/frameworks", "credentials")
 
 
 def agent_metrics(cluster: Cluster, host: Host) -> str:
-    """A sh command that prints the answer of the host's agent to `/metrics/snapshot`."""
+    """Return a shell command that prints the response of the host's agent to `/metrics/snapshot`."""
     return _get(agent_flags(cluster, host), "/metrics/snapshot", "http_credentials")
 
 
 def agent_set_aside(cluster: Cluster, host: Host) -> str:
-    """A sh command that prints the answer of the host's bundled agent to `/set-aside`."""
+    """Return a shell command that prints the response of the host's bundled agent to `/set-aside`."""
     return _get(agent_flags(cluster, host), "/set-aside", "http_credentials")
 
 
 def _get(flags: Mapping[str, str], path: str, credentials: str = "") -> str:
-    """A sh command that prints the answer to a GET, including its head.
+    """Return a shell command that sends a GET to the program with these flags, and prints the response with its
+    headers.
 
-    `credentials`: the flag with the file of credentials. The host reads one of them when it is needed, so that it
-    appears on no command line.
+    `credentials` is the name of the flag that points to a file of credentials. If the program requires a login, the
+    command reads one from that file on the host, so that the password appears on no command line.
     """
     file = flags.get(credentials, "").removeprefix("file://")
     needs_login = file and is_on(flags, "authenticate_http_readonly")
@@ -355,7 +381,9 @@ _CREDENTIAL = "; ".join(
         basic('"$name:$secret"'),
     )
 )
-"""Reads the first credential of `$file`, which is JSON or lines, into the head of a request."""
+"""Bash commands that turn the first credential in `$file` into an Authorization header. The file is JSON or plain
+lines.
+"""
 
 
 def is_on(flags: Mapping[str, str], name: str) -> bool:

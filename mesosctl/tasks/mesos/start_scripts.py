@@ -1,6 +1,7 @@
-"""The guide's start and stop scripts for Apache Mesos, the same that the bundled runtime has among its programs.
+"""Replaces Apache Mesos' start and stop scripts, such as mesos-start-cluster.sh, with mesosctl's own.
 
-Apache's own ones do not know the units: they stop programs by `killall`, and systemd starts them again.
+Apache's scripts do not know about the systemd units. They stop programs with `killall`, and systemd then starts them
+again. The replacements are the scripts that ship with the bundled runtime, mesosctl's own implementation of Mesos.
 """
 
 from __future__ import annotations
@@ -23,13 +24,15 @@ SCRIPTS = {
         }.items()
     },
 }
-"""Paths in `mesos.prefix`, and the bundled runtime's script that each one is."""
+"""Maps each script's path below `mesos.prefix` to the name of the bundled script that is installed there."""
 LIBRARY = "lib/mesosctl/deploy.sh"
-"""What they share; they look for it beside their own folder."""
+"""The shell code that the scripts share. They look for it relative to their own folder."""
 
 
 def installed(prefix: str) -> list[File]:
-    """The scripts in place of Apache's, which return when these are undone."""
+    """Return the resources that write the scripts. Any of Apache's that they overwrite come back with
+    `revert_scripts`.
+    """
     return [
         File(path=f"{prefix}/{LIBRARY}", content=_text(LIBRARY)),
         *(File(path=f"{prefix}/{path}", content=_text(f"sbin/{name}"), mode="0755") for path, name in SCRIPTS.items()),
@@ -37,7 +40,7 @@ def installed(prefix: str) -> list[File]:
 
 
 def undone(prefix: str) -> list[FileReverted]:
-    """Apache's scripts, or none."""
+    """Return the resources that remove the scripts, and restore Apache's where there were any."""
     return [FileReverted(path=f"{prefix}/{path}") for path in (*SCRIPTS, LIBRARY)]
 
 

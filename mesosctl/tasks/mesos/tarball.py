@@ -1,4 +1,6 @@
-"""Tells whether a tarball of Mesos holds the bundled runtime or Apache's programs."""
+"""Tells whether a Mesos tarball contains Apache Mesos or the bundled runtime, mesosctl's own implementation of
+Mesos.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +16,18 @@ BUNDLED, APACHE = "bundled", "apache"
 
 
 def runtime_of(cluster: Cluster, source: MesosTarball) -> str:
-    """The runtime in a tarball; Apache's if the file is not on this machine."""
+    """Return `BUNDLED` or `APACHE` for a tarball. If the file is not on this machine, assume `APACHE`."""
     path = archive_file(cluster, source.file)
     return _read(path, path.stat().st_mtime) if path.is_file() else APACHE
 
 
 @functools.lru_cache(maxsize=8)
 def _read(path: Path, changed: float) -> str:
+    """Return `BUNDLED` if the tarball's mesos-master is a script that starts mesosctl's runtime, and otherwise
+    `APACHE`.
+
+    The modification time `changed` is only part of the cache key, so that a replaced file is read again.
+    """
     try:
         with tarfile.open(path) as archive:
             for member in archive:

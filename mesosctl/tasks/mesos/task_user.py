@@ -1,4 +1,9 @@
-"""The account that commands and pods run as, unless their definition names another (`hardening.task_user`)."""
+"""Sets up the Unix account under which Marathon's commands and pods run by default (`hardening.task_user`).
+
+With `hardening.group_users`, each top-level group of apps gets an account of its own, which the agents create. This
+module returns the flags for both features, and the resources (desired states of a host) that create the default account
+and remove all of them. "Bundled" refers to mesosctl's own implementation of Mesos and Marathon.
+"""
 
 from __future__ import annotations
 
@@ -8,10 +13,14 @@ from mesosctl.resources.types import Account, Command, Resource
 from mesosctl.templates.filters import sh
 
 GROUP_ACCOUNT = "mesosctl group account"
-"""The comment of the accounts that agents create for `hardening.group_users`."""
+"""The comment in /etc/passwd that marks the accounts that agents create for `hardening.group_users`."""
 
 
 def resources(cluster: Cluster, host: Host) -> list[Resource]:
+    """Return the resources that create the task account on an agent's host.
+
+    The two commands in the list do nothing when they are applied. They delete the accounts when mesosctl reverts them.
+    """
     name = cluster.hardening.task_user
     if not (name and host.has(Role.AGENT)):
         return []
@@ -20,7 +29,8 @@ def resources(cluster: Cluster, host: Host) -> list[Resource]:
     agent = cluster.agent(host)
     places = " ".join(map(sh, (agent.work_dir, *(disk.path for disk in agent.disks))))
 
-    # While it has volumes the account stays: a later one could get another id, and would not own them.
+    # The account is kept while it owns volumes. If it were created again it could get another uid, and would not own
+    # them.
     volumes = f"find {places} -maxdepth 4 -user {sh(name)} 2>/dev/null"
     removal = Command(
         name=f"account {name}",
@@ -33,7 +43,10 @@ def resources(cluster: Cluster, host: Host) -> list[Resource]:
 
 
 def _group_accounts(places: str) -> Command:
-    """Removes them under the same condition, also if `group_users` has been turned off since."""
+    """Return a resource whose revert deletes each group account that owns no files in `data_dirs`.
+
+    It finds the accounts in /etc/passwd, so it also works after `group_users` has been turned off.
+    """
     idle = (
         f"for _account in $(grep -F {sh(f':{GROUP_ACCOUNT}:')} /etc/passwd | cut -d: -f1); do "
         f'[ -n "$(find {places} -maxdepth 4 -user "$_account" 2>/dev/null)" ] || '
@@ -53,12 +66,16 @@ def _by_group(cluster: Cluster) -> bool:
 
 
 def agent_flags(cluster: Cluster) -> dict[str, str]:
+    """Return the flag that makes an agent create an account for each group of apps, if that feature is on."""
     name = cluster.hardening.task_user
     return {"group_users": name} if name and _by_group(cluster) else {}
 
 
 def marathon_flags(cluster: Cluster, *, bundled: bool) -> dict[str, str]:
-    """Apache's Marathon knows only the user of its framework, which it keeps from its first registration."""
+    """Return the flags that set the default user of Marathon's tasks.
+
+    Apache's Marathon has only `mesos_user`, the user of its framework, which stays as it was at the first registration.
+    """
     name = cluster.hardening.task_user
     by_group = {"group_users": ""} if bundled and _by_group(cluster) else {}
     return {"task_user" if bundled else "mesos_user": name, **by_group} if name else {}
