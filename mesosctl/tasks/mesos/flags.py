@@ -109,10 +109,10 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
     flags = {flag: value for flag, value in flags.items() if value}
 
     security_flags = _agent_security_flags(cluster, host)
-    given = dict(agent.flags)
+    inventory_flags = dict(agent.flags)
     if executor_tls.FLAG in security_flags:
-        given.pop(executor_tls.FLAG, None)  # our value already includes the inventory's
-    return {**flags, **security_flags, **given}
+        inventory_flags.pop(executor_tls.FLAG, None)  # our value already includes the inventory's
+    return {**flags, **security_flags, **inventory_flags}
 
 
 def _zookeeper_flag(cluster: Cluster) -> str:
@@ -131,13 +131,13 @@ def first_master(cluster: Cluster) -> str:
     return endpoint(masters[0].address, cluster.mesos.master.port) if masters else ""
 
 
-def _address_flag(host: Host, flag: str, given: Mapping[str, str]) -> dict[str, str]:
+def _address_flag(host: Host, flag: str, inventory_flags: Mapping[str, str]) -> dict[str, str]:
     """Return `flag` (`ip` or `advertise_ip`) with the host's IP address as its value.
 
     Without this flag, a program advertises whatever its host name resolves to, which on Debian is 127.0.1.1. The result
     is empty if the host is addressed by name, or if the inventory's `ip_discovery_command` finds the address.
     """
-    is_discovered = host.place and "ip_discovery_command" in given
+    is_discovered = host.place and "ip_discovery_command" in inventory_flags
     return {flag: host.address} if is_address(host.address) and not is_discovered else {}
 
 

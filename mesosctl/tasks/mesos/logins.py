@@ -44,9 +44,11 @@ def are_used(cluster: Cluster) -> bool:
 def flags(cluster: Cluster, role: Role) -> dict[str, str]:
     """Return the flag `logins` for the program of a role, or no flag if that program has no login file."""
     serves_ingress = role is Role.MARATHON and cluster.vault is not None and bool(cluster.with_role(Role.INGRESS))
-    if not (are_used(cluster) or serves_ingress) or (
-        role is Role.MARATHON and "http_credentials" not in cluster.marathon.flags
-    ):
+    if not (are_used(cluster) or serves_ingress):
+        return {}
+
+    # A Marathon that does not require a password yet has no login file.
+    if role is Role.MARATHON and "http_credentials" not in cluster.marathon.flags:
         return {}
     return {"logins": _path(cluster, role)}
 
@@ -59,13 +61,15 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     # Whether masters still accept the one credential that all agents shared in earlier releases. Unless the run decides
     # this, each master keeps its current setting.
     accepted = cluster.shared_login.accepted
-    shared = facts.mesos.logins.accepts_shared if accepted is None else accepted
+    accepts_shared = facts.mesos.logins.accepts_shared if accepted is None else accepted
     users = _merged(cluster, facts.mesos.users) if are_used(cluster) else ()
 
     # Empty content means that the host must not have the file.
     contents = {_path(cluster, role): "" for role in FILES}
     for role in FILES.keys() & host.roles:
-        contents[_path(cluster, role)] = _content(cluster, host, role, shared, users) if flags(cluster, role) else ""
+        contents[_path(cluster, role)] = (
+            _content(cluster, host, role, accepts_shared, users) if flags(cluster, role) else ""
+        )
     contents[f"{configuration_directory(cluster)}/{USERS}"] = (
         format_users(users) if users and any(contents.values()) else ""
     )
@@ -82,24 +86,27 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 @once_per_cluster
-def _merged(cluster: Cluster, present: Users) -> Users:
+def _merged(cluster: Cluster, host_users: Users) -> Users:
     """Merge this machine's user list with a host's, so that the host keeps the changes that this machine lacks."""
-    return merge_users(cluster.users, present)
+    return merge_users(cluster.users, host_users)
 
 
 def is_reserved(cluster: Cluster, name: str) -> bool:
     """Whether a name belongs to a credential of the inventory or of the cluster's programs."""
-    granted, at_marathon = cluster.mesos.authentication, cluster.marathon.flags.get("http_credentials", "")
-    taken = {
+    authentication, marathon_credentials = (
+        cluster.mesos.authentication,
+        cluster.marathon.flags.get("http_credentials", ""),
+    )
+    reserved_names = {
         OPERATOR,
         AGENT,
         MARATHON,
         METRICS,
-        at_marathon.partition(":")[0],
-        *(granted.credentials if granted else ()),
+        marathon_credentials.partition(":")[0],
+        *(authentication.credentials if authentication else ()),
     }
 
-    if name in taken or name.startswith(agent_principal("")):
+    if name in reserved_names or name.startswith(agent_principal("")):
         return True
     return any(program.login.reserves(name) for program in runtime_programs.ALL if program.login)
 
@@ -123,40 +130,48 @@ def agents_have_own(cluster: Cluster) -> bool:
 
     This is not the case if the inventory itself decides who may register, with its own password, ACLs or flags.
     """
-    granted = cluster.mesos.authentication
-    if not (granted and are_used(cluster) and granted.agents == AGENT and is_generated(cluster, AGENT)):
+    authentication = cluster.mesos.authentication
+    if not (authentication and are_used(cluster)):
+        return False
+    uses_generated_credential = authentication.agents == AGENT and is_generated(cluster, AGENT)
+    if not uses_generated_credential:
         return False
 
-    acls = json.loads(granted.acls or "{}")
-    given_flags = {*cluster.mesos.master.flags} & {"acls", "logins"}
-    return acls.get("permissive", True) is True and not acls.get("register_agents") and not given_flags
+    acls = json.loads(authentication.acls or "{}")
+    overriding_flags = {*cluster.mesos.master.flags} & {"acls", "logins"}
+    return acls.get("permissive", True) is True and not acls.get("register_agents") and not overriding_flags
 
 
 def is_generated(cluster: Cluster, principal: str) -> bool:
     """Return whether mesosctl generated the password of this principal of `mesos.authentication.credentials`."""
-    granted, vault = cluster.mesos.authentication, cluster.vault
-    return bool(granted and vault and granted.credentials[principal].value == vault.passwords.get(principal, ""))
+    authentication, vault = cluster.mesos.authentication, cluster.vault
+    return bool(
+        authentication and vault and authentication.credentials[principal].value == vault.passwords.get(principal, "")
+    )
 
 
 def kind_of(cluster: Cluster, principal: str) -> LoginKind:
     """Return the kind of login, and thereby the rights, of a principal of `mesos.authentication.credentials`."""
-    granted, admins = cluster.mesos.authentication, cluster.hardening.admin_credentials
-    assert granted
+    authentication, admins = cluster.mesos.authentication, cluster.hardening.admin_credentials
+    assert authentication
     if principal in (AGENT, MARATHON) and is_generated(cluster, principal):
         return "agent" if principal == AGENT else "framework"
-    if principal == OPERATOR or not cluster.vault or admins is None or principal in admins:
+
+    # Admin rights are restricted only in a secured cluster whose inventory lists `hardening.admin_credentials`.
+    is_admin = not cluster.vault or admins is None or principal in admins
+    if principal == OPERATOR or is_admin:
         return "admin"
-    return "agent" if principal == granted.agents else "framework"
+    return "agent" if principal == authentication.agents else "framework"
 
 
 def admins_of_agents(cluster: Cluster) -> dict[str, Secret]:
     """Return the inventory's credentials that may use the agents' API, by principal."""
-    granted = cluster.mesos.authentication
-    assert granted
+    authentication = cluster.mesos.authentication
+    assert authentication
     return {
         principal: secret
-        for principal, secret in granted.credentials.items()
-        if principal not in (granted.agents, granted.marathon) and kind_of(cluster, principal) == "admin"
+        for principal, secret in authentication.credentials.items()
+        if principal not in (authentication.agents, authentication.marathon) and kind_of(cluster, principal) == "admin"
     }
 
 
@@ -197,9 +212,11 @@ def _of_agent(cluster: Cluster, host: Host) -> Iterator[LoginEntry]:
     The agent also accepts its own host's password for the `operator` account. So mesosctl can log in to an agent
     without showing it the real operator password, which is valid everywhere.
     """
-    own = _derived(cluster, agent_principal(host.name), "agent").hashes
+    host_hashes = _derived(cluster, agent_principal(host.name), "agent").hashes
     for name, secret in admins_of_agents(cluster).items():
-        yield LoginEntry(name, "admin", hashes=(*_hashes(cluster, name, secret), *(own if name == OPERATOR else ())))
+        yield LoginEntry(
+            name, "admin", hashes=(*_hashes(cluster, name, secret), *(host_hashes if name == OPERATOR else ()))
+        )
 
 
 def _of_masters(cluster: Cluster, accepts_shared: bool) -> Iterator[LoginEntry]:
@@ -209,13 +226,13 @@ def _of_masters(cluster: Cluster, accepts_shared: bool) -> Iterator[LoginEntry]:
     because libmesos authenticates with CRAM-MD5. `accepts_shared` says whether agents that have their own credentials
     may still use the shared one.
     """
-    granted = cluster.mesos.authentication
-    assert granted
-    for principal in granted.credentials:
+    authentication = cluster.mesos.authentication
+    assert authentication
+    for principal in authentication.credentials:
         if principal != AGENT or not agents_have_own(cluster):
             yield LoginEntry(principal, kind_of(cluster, principal))
         elif accepts_shared:
-            yield LoginEntry(AGENT, "agent", hashes=_hashes(cluster, AGENT, granted.credentials[AGENT]))
+            yield LoginEntry(AGENT, "agent", hashes=_hashes(cluster, AGENT, authentication.credentials[AGENT]))
 
     for host in cluster.with_role(Role.AGENT) if agents_have_own(cluster) else ():
         yield _derived(cluster, agent_principal(host.name), "agent", agent_hostname(cluster, host))

@@ -172,9 +172,9 @@ def _repair(item: SetAside) -> str:
     return f"set it again, or delete it as an admin: DELETE /set-aside?record={quote(item.id)} on the leading master"
 
 
-def unpacked_agents(word: str) -> list[dict[str, Any]]:
+def unpacked_agents(packed_response: str) -> list[dict[str, Any]]:
     """Return the agents in a compressed response of `/slaves`, or an empty list if it is missing or truncated."""
-    return [agent for agent in unpacked(word).get("slaves") or () if isinstance(agent, dict)]
+    return [agent for agent in unpacked(packed_response).get("slaves") or () if isinstance(agent, dict)]
 
 
 def _subscribed(metrics: Mapping[str, float]) -> tuple[str, ...] | None:
@@ -182,10 +182,10 @@ def _subscribed(metrics: Mapping[str, float]) -> tuple[str, ...] | None:
 
     These metrics are named `master/frameworks/NAME/ID/subscribed`.
     """
-    known = {name: value for name, value in metrics.items() if name.startswith("master/frameworks/")}
-    if not known and metrics.get("master/frameworks_active") != 0:
+    framework_metrics = {name: value for name, value in metrics.items() if name.startswith("master/frameworks/")}
+    if not framework_metrics and metrics.get("master/frameworks_active") != 0:
         return None
-    return tuple(sorted({unquote(name.split("/")[2]) for name, value in known.items() if value}))
+    return tuple(sorted({unquote(name.split("/")[2]) for name, value in framework_metrics.items() if value}))
 
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Masters | None:
@@ -219,8 +219,8 @@ def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """
     leftovers: list[Resource] = []
     for prefix in dict.fromkeys((*facts.mesos.prefixes, cluster.mesos.prefix)):
-        before = replace(cluster, mesos=replace(cluster.mesos, prefix=prefix))
-        leftovers += configuration.resources(before, replace(host, roles=frozenset()), facts)
+        cluster_with_prefix = replace(cluster, mesos=replace(cluster.mesos, prefix=prefix))
+        leftovers += configuration.resources(cluster_with_prefix, replace(host, roles=frozenset()), facts)
         leftovers += [package.all_links(package.MESOS, prefix), sbin.all_links(prefix), *start_scripts.undone(prefix)]
     return leftovers
 
@@ -235,8 +235,10 @@ def _open_to_all(cluster: Cluster, host: Host) -> str:
     Anyone who can register a framework can start tasks, and those can run as any user.
     """
     flags = master_flags(cluster, host)
-    closed = all(service.is_on(flags, f"authenticate_http_{name}") for name in ("frameworks", "readwrite"))
-    return "" if closed else service.RUN_COMMANDS
+    requires_credentials = all(
+        service.is_on(flags, f"authenticate_http_{name}") for name in ("frameworks", "readwrite")
+    )
+    return "" if requires_credentials else service.RUN_COMMANDS
 
 
 COMPONENT = Component(

@@ -29,7 +29,7 @@ def flag(agent: MesosAgent, facts: Facts | None) -> str:
     if not agent.disks:
         return ";".join(f"{name}:{value}" for name, value in agent.resources.items())
 
-    present = amounts(facts.mesos.agent.flags.get("resources", "")) if facts and facts.mesos.agent else {}
+    current_amounts = amounts(facts.mesos.agent.flags.get("resources", "")) if facts and facts.mesos.agent else {}
 
     def measured(path: str) -> int:
         return facts.disks[path].size if facts and path in facts.disks else 0
@@ -39,7 +39,7 @@ def flag(agent: MesosAgent, facts: Facts | None) -> str:
 
         The size of a ZFS or Btrfs file system varies, and the agent should not be restarted when it shrinks.
         """
-        return max(megabytes, int(float(present.get(name, 0))))
+        return max(megabytes, int(float(current_amounts.get(name, 0))))
 
     resources = dict(agent.resources)
     if not any(name.partition("(")[0] == "disk" for name in resources):

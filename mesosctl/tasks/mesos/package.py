@@ -130,8 +130,8 @@ def _releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return _compiled_release(bundled, CURRENT, services) if bundled else []
 
     programs = (runtime_programs.MARATHON, runtime_programs.INGRESS)
-    beside = tuple(program.service for program in programs if host.has(program.role))
-    for_marathon = _compiled_release(bundled, MARATHON_RELEASE, beside) if bundled else []
+    bundled_services = tuple(program.service for program in programs if host.has(program.role))
+    for_marathon = _compiled_release(bundled, MARATHON_RELEASE, bundled_services) if bundled else []
     if isinstance(source, MesosTarball):
         tarball = Bundle(archive_file(cluster, source.file), source.sha256, source.version)
         return [*_release(tarball, CURRENT, services), *for_marathon]

@@ -78,11 +78,13 @@ def advice(facts: Facts) -> tuple[str, str] | None:
     """Return (problem, fix) if the runtime's Python on a host is retired or a pre-release. Otherwise return None."""
     python = python_of(facts)
     version = dict(facts.pythons).get(python.path, "") if python else ""
-    then = "then run mesosctl bootstrap, which moves the runtime to it"
-    if python and version and python.package == "python3.11" and _has_choice(facts):
-        return f"{version} no longer gets security fixes from Red Hat", f"dnf install python3.12, {then}"
+    next_step = "then run mesosctl bootstrap, which moves the runtime to it"
+
+    is_rhel_python_311 = python and python.package == "python3.11" and _has_choice(facts)
+    if version and is_rhel_python_311:
+        return f"{version} no longer gets security fixes from Red Hat", f"dnf install python3.12, {next_step}"
     if re.search(r"\d(a|b|rc)\d", version):
-        return f"{version} is a pre-release", f"install a final release as python3.12 or later, {then}"
+        return f"{version} is a pre-release", f"install a final release as python3.12 or later, {next_step}"
     return None
 
 
@@ -121,15 +123,15 @@ def _packaged(facts: Facts) -> Python | None:
         return Python(f"/usr/bin/{package}", (3, int(package.rpartition(".")[2])), package)
 
     if facts.os_id == "debian":
-        number = {12: 11, 13: 13}.get(release)
+        python_minor = {12: 11, 13: 13}.get(release)
         package = "python3"
     elif facts.os_id == "ubuntu":
-        number = {22: 11, 24: 12, 26: 14}.get(release)
+        python_minor = {22: 11, 24: 12, 26: 14}.get(release)
         package = "python3.11" if release == 22 else "python3"
     elif facts.family == "redhat" and facts.os_id != "fedora":
-        number = {10: 12, 2023: 11}.get(release)
+        python_minor = {10: 12, 2023: 11}.get(release)
         package = "python3" if release == 10 else "python3.11"
     else:
         return None
 
-    return Python(f"/usr/bin/python3.{number}", (3, number), package) if number else None
+    return Python(f"/usr/bin/python3.{python_minor}", (3, python_minor), package) if python_minor else None

@@ -60,12 +60,12 @@ def files(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the credentials, ACLs and TLS files that a host needs, as a mapping from file name to content."""
     contents: dict[str, str] = {}
 
-    granted = cluster.mesos.authentication
-    if granted:
+    authentication = cluster.mesos.authentication
+    if authentication:
         if host.has(Role.MASTER):
-            contents |= _of_master(cluster, granted)
+            contents |= _of_master(cluster, authentication)
         if host.has(Role.AGENT):
-            contents |= _of_agent(cluster, granted, host)
+            contents |= _of_agent(cluster, authentication, host)
         if host.roles & {Role.MASTER, Role.AGENT} and (rules := acls.content(cluster)):
             contents["acls.json"] = rules
 
@@ -74,13 +74,15 @@ def files(cluster: Cluster, host: Host) -> dict[str, str]:
         if cluster.mesos.tls and cluster.mesos.tls.ca:
             contents["ca.pem"] = cluster.mesos.tls.ca
         if cluster.vault and cluster.vault.revoked and logins.are_used(cluster):
-            contents[REVOKED] = "".join(f"{entry}\n" for gone in cluster.vault.revoked for entry in gone.certificates)
+            contents[REVOKED] = "".join(
+                f"{fingerprint}\n" for revocation in cluster.vault.revoked for fingerprint in revocation.certificates
+            )
     return contents
 
 
-def _of_master(cluster: Cluster, granted: Authentication) -> dict[str, str]:
+def _of_master(cluster: Cluster, authentication: Authentication) -> dict[str, str]:
     """Return a master's file of credentials and, if the cluster uses login files, the file `SEEDS`."""
-    credentials, vault = {**_operators(granted), **granted.credentials}, cluster.vault
+    credentials, vault = {**_operators(authentication), **authentication.credentials}, cluster.vault
     if logins.agents_have_own(cluster):
         # The shared agent credential goes into the login file instead, from which it can be removed without a restart.
         del credentials[AGENT]
@@ -94,34 +96,44 @@ def _of_master(cluster: Cluster, granted: Authentication) -> dict[str, str]:
     return contents
 
 
-def _of_agent(cluster: Cluster, granted: Authentication, host: Host) -> dict[str, str]:
+def _of_agent(cluster: Cluster, authentication: Authentication, host: Host) -> dict[str, str]:
     """Return an agent's files: `credential`, with which it registers, and `http_credentials`, which its API accepts."""
     principal, contents = agent_principal(host.name), {}
     passwords = cluster.vault.derived_passwords(principal) if cluster.vault and logins.are_used(cluster) else ()
 
     if logins.agents_have_own(cluster) and host.name not in cluster.shared_login.agents:
         contents["credential"] = json.dumps({"principal": principal, "secret": passwords[0]})
-    elif granted.agents:
-        contents["credential"] = json.dumps(_one(granted.agents, granted.credentials[granted.agents]))
+    elif authentication.agents:
+        contents["credential"] = json.dumps(
+            _one(authentication.agents, authentication.credentials[authentication.agents])
+        )
 
-    if granted.operators != "none":
+    if authentication.operators != "none":
         # If login files are used, this file only lets the host read its own agent's metrics. The password is valid for
         # the metrics of no other host.
-        own = [{"principal": METRICS, "secret": password} for password in passwords]
-        contents["http_credentials"] = _listing(own) if own else _several(cluster, logins.admins_of_agents(cluster))
+        metrics_credentials = [{"principal": METRICS, "secret": password} for password in passwords]
+        contents["http_credentials"] = (
+            _listing(metrics_credentials)
+            if metrics_credentials
+            else _several(cluster, logins.admins_of_agents(cluster))
+        )
     return contents
 
 
-def _operators(granted: Authentication) -> Mapping[str, Secret]:
+def _operators(authentication: Authentication) -> Mapping[str, Secret]:
     """Return the credentials of people and other frameworks: all except those of the agents and of Marathon."""
-    own = (granted.agents, granted.marathon)
-    return {principal: secret for principal, secret in granted.credentials.items() if principal not in own}
+    program_principals = (authentication.agents, authentication.marathon)
+    return {
+        principal: secret
+        for principal, secret in authentication.credentials.items()
+        if principal not in program_principals
+    }
 
 
 def operator(cluster: Cluster) -> tuple[str, Secret] | None:
     """Return (principal, secret) of the first credential that is meant for people and tools, or None."""
-    granted = cluster.mesos.authentication
-    return next(iter(_operators(granted).items()), None) if granted else None
+    authentication = cluster.mesos.authentication
+    return next(iter(_operators(authentication).items()), None) if authentication else None
 
 
 def _several(cluster: Cluster, credentials: Mapping[str, Secret]) -> str:
@@ -149,14 +161,14 @@ def _one(principal: str, secret: Secret) -> dict[str, str]:
 
 def master_flags(cluster: Cluster, directory: str) -> dict[str, str]:
     """Return the security flags and TLS variables of masters. `directory` is where their files are."""
-    granted = cluster.mesos.authentication
+    authentication = cluster.mesos.authentication
     flags = variables(cluster, directory)
-    if granted:
-        flags |= {"credentials": f"file://{directory}/credentials", **_common(cluster, granted, directory)}
+    if authentication:
+        flags |= {"credentials": f"file://{directory}/credentials", **_common(cluster, authentication, directory)}
         flags |= logins.flags(cluster, Role.MASTER)
-        if granted.agents:
+        if authentication.agents:
             flags["authenticate_agents"] = "true"
-        if granted.frameworks:
+        if authentication.frameworks:
             flags |= {
                 "authenticate_frameworks": "true",
                 "authenticate_http_frameworks": "true",
@@ -167,13 +179,13 @@ def master_flags(cluster: Cluster, directory: str) -> dict[str, str]:
 
 def agent_flags(cluster: Cluster, directory: str) -> dict[str, str]:
     """Return the security flags and TLS variables of agents. `directory` is where their files are."""
-    granted = cluster.mesos.authentication
+    authentication = cluster.mesos.authentication
     flags = variables(cluster, directory)
-    if granted:
-        flags |= _common(cluster, granted, directory) | logins.flags(cluster, Role.AGENT)
-        if granted.agents:
+    if authentication:
+        flags |= _common(cluster, authentication, directory) | logins.flags(cluster, Role.AGENT)
+        if authentication.agents:
             flags["credential"] = f"file://{directory}/credential"
-        if granted.operators != "none":
+        if authentication.operators != "none":
             flags["http_credentials"] = f"file://{directory}/http_credentials"
             flags["jwt_secret_key"] = f"file://{directory}/{EXECUTOR_KEY}"
             if cluster.secure:
@@ -192,12 +204,12 @@ def _asked(cluster: Cluster, flags: dict[str, str]) -> dict[str, str]:
     return {flag: value for flag, value in flags.items() if not flag.startswith("authenticate_")}
 
 
-def _common(cluster: Cluster, granted: Authentication, directory: str) -> dict[str, str]:
+def _common(cluster: Cluster, authentication: Authentication, directory: str) -> dict[str, str]:
     """Return the flags for ACLs and HTTP authentication, which masters and agents share."""
     flags = {"acls": f"file://{directory}/acls.json"} if acls.content(cluster) else {}
-    if granted.operators != "none":
+    if authentication.operators != "none":
         flags["authenticate_http_readwrite"] = "true"
-    if granted.operators == "all":
+    if authentication.operators == "all":
         flags["authenticate_http_readonly"] = "true"
     return flags
 
@@ -236,8 +248,8 @@ def executor_key(cluster: Cluster, host: Host, directory: str, facts: Facts) -> 
     that were signed with it. On a host that needs no key, the resource removes it.
     """
     path = f"{directory}/{EXECUTOR_KEY}"
-    granted = cluster.mesos.authentication
-    if not (granted and granted.operators != "none" and host.has(Role.AGENT)):
+    authentication = cluster.mesos.authentication
+    if not (authentication and authentication.operators != "none" and host.has(Role.AGENT)):
         return FileReverted(path=path)
 
     new_key = "head -c 48 /dev/urandom | base64 -w 0"

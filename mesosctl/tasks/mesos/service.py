@@ -222,8 +222,8 @@ def registered(cluster: Cluster, host: Host) -> str:
     it. So the command also asks the masters. It skips this if the cluster uses login files: the host then has no
     credential for the masters, and its agent is the bundled one, whose report is reliable.
     """
-    says_so = f"""{agent_metrics(cluster, host)} | grep -q '"slave/registered":1'"""
-    return says_so if logins.are_used(cluster) else f"{says_so} && {_listed(cluster)}"
+    agent_check = f"""{agent_metrics(cluster, host)} | grep -q '"slave/registered":1'"""
+    return agent_check if logins.are_used(cluster) else f"{agent_check} && {_listed(cluster)}"
 
 
 @once_per_cluster
@@ -237,14 +237,16 @@ def _listed(cluster: Cluster) -> str:
     """
     flags = agent_flags(cluster, cluster.with_role(Role.AGENT)[0])
     agent_id = f'"$(basename "$(readlink {sh(flags["work_dir"])}/meta/slaves/latest)")"'
-    own = {"http_credentials": flags.get("http_credentials", "")}
+    agent_credentials = {"http_credentials": flags.get("http_credentials", "")}
 
-    asked = [
-        _get({**master_flags(cluster, master), **own}, f"/slaves?slave_id='{agent_id}'", "http_credentials")
+    queries = [
+        _get(
+            {**master_flags(cluster, master), **agent_credentials}, f"/slaves?slave_id='{agent_id}'", "http_credentials"
+        )
         for master in cluster.with_role(Role.MASTER)
     ]
-    known = """grep -q -e '"active":true' -e '"deactivated":true' -e '^HTTP/[0-9.]* 40[13]'"""
-    return f"{{ {'; '.join(asked)}; }} | {known}"
+    is_listed = """grep -q -e '"active":true' -e '"deactivated":true' -e '^HTTP/[0-9.]* 40[13]'"""
+    return f"{{ {'; '.join(queries)}; }} | {is_listed}"
 
 
 @once_per_cluster

@@ -25,39 +25,39 @@ def resources(cluster: Cluster, host: Host) -> list[Resource]:
     if not (name and host.has(Role.AGENT)):
         return []
 
-    note = sh(f"user {name}")
+    manifest_line = sh(f"user {name}")
     agent = cluster.agent(host)
-    places = " ".join(map(sh, (agent.work_dir, *(disk.path for disk in agent.disks))))
+    data_dirs = " ".join(map(sh, (agent.work_dir, *(disk.path for disk in agent.disks))))
 
     # The account is kept while it owns volumes. If it were created again it could get another uid, and would not own
     # them.
-    volumes = f"find {places} -maxdepth 4 -user {sh(name)} 2>/dev/null"
+    find_owned_files = f"find {data_dirs} -maxdepth 4 -user {sh(name)} 2>/dev/null"
     removal = Command(
         name=f"account {name}",
         check="true",
         apply="true",
-        revert_if=f'recorded {note} && id {sh(name)} >/dev/null 2>&1 && [ -z "$({volumes})" ]',
-        revert=f"userdel {sh(name)} && forget - {note}",
+        revert_if=f'recorded {manifest_line} && id {sh(name)} >/dev/null 2>&1 && [ -z "$({find_owned_files})" ]',
+        revert=f"userdel {sh(name)} && forget - {manifest_line}",
     )
-    return [removal, _group_accounts(places), Account(name=name, home="/nonexistent")]
+    return [removal, _group_accounts(data_dirs), Account(name=name, home="/nonexistent")]
 
 
-def _group_accounts(places: str) -> Command:
+def _group_accounts(data_dirs: str) -> Command:
     """Return a resource whose revert deletes each group account that owns no files in `data_dirs`.
 
     It finds the accounts in /etc/passwd, so it also works after `group_users` has been turned off.
     """
-    idle = (
+    list_unused_accounts = (
         f"for _account in $(grep -F {sh(f':{GROUP_ACCOUNT}:')} /etc/passwd | cut -d: -f1); do "
-        f'[ -n "$(find {places} -maxdepth 4 -user "$_account" 2>/dev/null)" ] || '
+        f'[ -n "$(find {data_dirs} -maxdepth 4 -user "$_account" 2>/dev/null)" ] || '
         'echo "$_account"; done'
     )
     return Command(
         name="accounts of groups",
         check="true",
         apply="true",
-        revert_if=f'[ -n "$({idle})" ]',
-        revert=f"{idle} | xargs -r -n 1 userdel",
+        revert_if=f'[ -n "$({list_unused_accounts})" ]',
+        revert=f"{list_unused_accounts} | xargs -r -n 1 userdel",
     )
 
 
