@@ -1,4 +1,9 @@
-"""The versions of Mesos and ZooKeeper as people read them."""
+"""Formats the lines about Mesos and ZooKeeper versions that `status`, `bootstrap`, `upgrade` and `rollback` print.
+
+The lines say which versions run now, which ones an upgrade or a rollback will install, and what happened to the
+canaries, which are the hosts that get a new version first. A "release" of Mesos identifies one build: a version such as
+`0.2.0`, followed by a hash.
+"""
 
 from __future__ import annotations
 
@@ -24,13 +29,19 @@ FINALIZES_EARLIER = "Hosts keep one previous version, so the last upgrade can no
 
 
 class _Build(NamedTuple):
+    """A build of Mesos on a host."""
+
     version: str
     release: str
-    """Tells the builds of one version apart."""
+    """The name that distinguishes different builds of the same version."""
 
 
 def present(cluster: Cluster, hosts: Sequence[HostStatus]) -> Iterator[str]:
-    """The versions of Mesos and ZooKeeper, or each version with its hosts."""
+    """Yield one line with the running version of Mesos, and one with that of ZooKeeper.
+
+    If the hosts differ, a line lists each version with its hosts. If they run different builds of one Mesos version, it
+    shows the releases instead.
+    """
     releases = {host.host: (host.version, host.release) for host in hosts if host.version}
     builds = Counter(version for version, _ in set(releases.values()))
     versions = {name: release if builds[version] > 1 else version for name, (version, release) in releases.items()}
@@ -38,6 +49,7 @@ def present(cluster: Cluster, hosts: Sequence[HostStatus]) -> Iterator[str]:
         yield f"Version of Mesos: bundled runtime {versions_text(versions)} (Mesos 1.x API)"
     elif versions:
         yield f"Version of Mesos: {versions_text(versions)}"
+
     servers = {host.host: host.standings.get(Role.ZOOKEEPER) for host in hosts}
     if serving := {
         name: server.version
@@ -48,12 +60,12 @@ def present(cluster: Cluster, hosts: Sequence[HostStatus]) -> Iterator[str]:
 
 
 def unfinalized(hosts: Sequence[HostStatus]) -> Iterator[str]:
-    """The lines about an upgrade that can be rolled back, if there is one."""
+    """Yield the lines about an upgrade that is unfinished, or that can still be finalized or rolled back, if any."""
     if unfinished := unfinished_upgrade.problems(hosts):
         yield from (f"Unfinished upgrade on {host_list(problem.hosts, 60)}: {problem.text}" for problem in unfinished)
         yield f"  → {unfinished_upgrade.FINISH}"
     elif upgraded := [host for host in hosts if host.former_version]:
-        # A host with ZooKeeper alone has no version of Mesos, before or after.
+        # Skip hosts that run only ZooKeeper: they have no Mesos version, before or after.
         former = {host.host: host.former_version for host in upgraded if host.version}
         changed = any(host.version not in ("", host.former_version) for host in upgraded)
         since = f" from {versions_text(former)}" if changed else ""
@@ -61,7 +73,7 @@ def unfinalized(hosts: Sequence[HostStatus]) -> Iterator[str]:
 
 
 def forward(cluster: Cluster, plan: Report, statuses: Mapping[str, HostStatus], packages: Versions) -> Iterator[str]:
-    """The versions that an upgrade changes, a line each: `Mesos: 0.1.0 → 0.2.0`."""
+    """Yield a line for each program whose version an upgrade will change, such as `Mesos: 0.1.0 → 0.2.0`."""
     new = _pending(plan, f"link {CURRENT}")
     builds = {name: _Build(re.sub(r"-[0-9a-f]{8}$", "", release), release) for name, release in new.items()}
     yield from _mesos(statuses, builds)
@@ -70,14 +82,16 @@ def forward(cluster: Cluster, plan: Report, statuses: Mapping[str, HostStatus], 
 
 
 def new_zookeeper(cluster: Cluster, plan: Report) -> dict[str, str]:
-    """The version of ZooKeeper's tarball, by the hosts that do not have it yet."""
+    """Map each host on which the plan installs a ZooKeeper tarball to the version in the tarball's file name."""
     file = (cluster.zookeeper.tarball or pinned(cluster)).location.rpartition("/")[2]
     version = re.search(r"\d+(\.\d+)+", file)
     return dict.fromkeys(_pending(plan, f"archive {HOME}"), version[0] if version else file)
 
 
 def way_back(statuses: Mapping[str, HostStatus], former: Former) -> Iterator[str]:
-    """The same for a rollback."""
+    """Yield a line for each program whose version a rollback will change, and one if a package cannot be rolled
+    back.
+    """
     old = {
         name: _Build(statuses[name].former_version, release)
         for name, release in former.releases.items()
@@ -86,6 +100,7 @@ def way_back(statuses: Mapping[str, HostStatus], former: Former) -> Iterator[str
     yield from _mesos(statuses, old)
     yield from _zookeeper(statuses, former.zookeepers)
     yield from _packages(former.packages)
+
     lost = {name: package for name, host in former.packages.items() for package in host.versions if not package.wanted}
     if lost:
         one = next(iter(lost.values()))
@@ -93,17 +108,23 @@ def way_back(statuses: Mapping[str, HostStatus], former: Former) -> Iterator[str
 
 
 def _pending(plan: Report, resource: str) -> dict[str, str]:
-    """The hosts where a resource will change, each with the result's subject."""
+    """Return the hosts on which the plan changes `resource`, each with the `subject` of its result, such as a
+    release.
+    """
     pending = ((name, result) for name, result in plan.results() if result.status is Status.PENDING)
     return {name: result.subject for name, result in pending if result.resource == resource}
 
 
 def _mesos(statuses: Mapping[str, HostStatus], new: Mapping[str, _Build]) -> Iterator[str]:
-    """Releases are named where the version stays: it is another build."""
+    """Yield the line about the change of Mesos, unless every host already has its `new` build.
+
+    If a host only gets another build of the same version, the line shows releases instead of versions.
+    """
     old = {name: _installed(statuses[name]) for name in new if name in statuses}
     changed = [name for name in old if old[name].release != new[name].release]
     if not changed:
         return
+
     if any(old[name].version == new[name].version for name in changed):
         before = {name: old[name].release for name in changed}
         after = {name: new[name].release for name in changed}
@@ -123,16 +144,18 @@ def _zookeeper(statuses: Mapping[str, HostStatus], new: Mapping[str, str]) -> It
 
 
 def _serving(host: HostStatus | None) -> str:
-    """The version of a host's ZooKeeper, as it says itself."""
+    """Return the version that a host's ZooKeeper server reports, or "unknown version"."""
     member = host.standings.get(Role.ZOOKEEPER) if host else None
     return (member.version if isinstance(member, ZooKeeperMember) else "") or "unknown version"
 
 
 def _packages(packages: Versions) -> Iterator[str]:
+    """Yield a line for each OS package whose version changes on any host."""
     changes: dict[str, dict[str, PackageVersion]] = {}
     for host, versions in packages.items():
         for package in versions.changes:
             changes.setdefault(package.name, {})[host] = package
+
     for name, hosts in changes.items():
         old = {host: package.installed for host, package in hosts.items()}
         new = {host: package.wanted for host, package in hosts.items()}
@@ -144,7 +167,7 @@ def _line(what: str, old: Mapping[str, str], new: Mapping[str, str]) -> str:
 
 
 def after_canary_failure(failure: CanaryFailure, command: str) -> str:
-    """What state the cluster is in, and what to do next."""
+    """Return what state the cluster is in after an upgrade failed on its canaries, and what to do next."""
     names, again = host_list(failure.canaries, 60), f"fix the cause above, and run mesosctl {command} again"
     if failure.not_restored:
         return f"{host_list(failure.not_restored, 60)} could not be rolled back. Next: mesosctl rollback"

@@ -1,4 +1,9 @@
-"""Shows what becomes of the persistent volumes of a host that leaves."""
+"""Formats what happens to the persistent volumes of a host that is removed from the cluster.
+
+A volume either moves to another agent, stays on the removed host's disk ("kept"), or is deleted. An app whose volume
+does not move has a "loss". The input is a `Departure`, the plan for removing the host, and the results are lines of
+text and fields of the command's JSON output.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +20,7 @@ from mesosctl.support.text import printable
 
 
 def volume_lines(plan: Departure) -> Iterator[str]:
-    """The volumes that move, those that stay on the host or are deleted, and what that means for their apps."""
+    """Yield lines that list the volumes that move, stay on the host or are deleted, and the effects on their apps."""
     for move in plan.volumes.moves:
         yield from _move_lines(plan, move)
     for kept in plan.kept:
@@ -43,16 +48,20 @@ def _restore_first_lines(apps: Sequence[str]) -> Iterator[str]:
 
 
 def kept_lines(plan: Departure) -> Iterator[str]:
-    """Where the data of the volumes that could not move are, once the host has left."""
+    """Yield a line for each volume that could not move, saying where on the removed host its data are."""
     for kept in plan.kept:
         owner = kept.volume.app or kept.volume.id
         yield printable(f"{owner}: its data were left on {plan.host.name}, in {kept.path}")
 
 
 def _move_lines(plan: Departure, move: VolumeMove) -> Iterator[str]:
+    """Yield the lines for one instance whose volumes move: where they go, and what happens to the instance
+    meanwhile.
+    """
     verb = "has been copied" if move.is_copied else "will move"
     for volume in (volume for agent in plan.holdings for volume in agent.volumes if volume.id in move.volumes):
         yield f"  {described(volume)} {verb} to {printable(move.to)}"
+
     if move.is_suspended:
         yield "    its instance will stay suspended"
     elif move.is_copied:
@@ -65,6 +74,7 @@ def _move_lines(plan: Departure, move: VolumeMove) -> Iterator[str]:
 
 
 def _loss_line(host: str, loss: VolumeLoss) -> str:
+    """Return two lines that say why an app loses its volume on `host`, and how the app will start afterwards."""
     fate = f"cannot move, because {loss.reason}" if loss.reason else "will be given up"
     if loss.cause is LossCause.PINNED:
         result = "The app will not start until an agent meets them. Change them first, and the volume can move"
@@ -76,7 +86,7 @@ def _loss_line(host: str, loss: VolumeLoss) -> str:
 
 
 def volumes_document(departure: Departure) -> dict[str, object]:
-    """The fields `moved_volumes`, `lost_volumes` and `kept_volumes` of a command's document."""
+    """Return the fields `moved_volumes`, `lost_volumes` and `kept_volumes` of the command's JSON or YAML output."""
     plan = departure.volumes
     moves = [
         {"app": move.app, "instance": move.instance, "ids": list(move.volumes), "to": move.to} for move in plan.moves

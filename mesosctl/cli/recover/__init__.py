@@ -1,4 +1,4 @@
-"""`mesosctl recover`: one command for each disaster, each in a module of its own."""
+"""The command group `mesosctl recover`. Each subcommand handles one kind of disaster, and has its own module."""
 
 from __future__ import annotations
 

@@ -1,4 +1,9 @@
-"""`mesosctl recover quorum`."""
+"""The command `mesosctl recover quorum`, which makes ZooKeeper work again after most of its servers lost their data.
+
+If the user lists lost hosts, the operation `RecoverQuorum` rebuilds ZooKeeper from the surviving servers, without those
+hosts. If the servers were only reinstalled or emptied, `RefillServers` gives them a copy of the survivors' data. The
+operations do the work. The two views here only print their plans and results (see `cli/view.py`).
+"""
 
 from __future__ import annotations
 
@@ -62,6 +67,8 @@ def quorum(
 
 @dataclass
 class RebuildView(ClusterView[Rebuild, Outcome]):
+    """Shows the plan and the result of rebuilding ZooKeeper without the lost hosts."""
+
     lost_hosts: Sequence[str]
     needs_operator = True
 
@@ -71,6 +78,7 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
         show_list(f"{self.cluster.name} will continue without {host_list(self.lost_hosts, 60)}:", _lines(plan))
 
     def show_outcome(self, plan: Rebuild, outcome: Outcome) -> None:
+        """Print the new number of ZooKeeper servers and, if it is below three, how to add more."""
         servers = len(plan.after.with_role(Role.ZOOKEEPER))
         echo(f"\nZooKeeper has a quorum again, with {plural(servers, 'server')}. Next: mesosctl status")
         if servers < 3:
@@ -100,6 +108,8 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
 
 @dataclass
 class RefillView(ClusterView[Refill, Outcome]):
+    """Shows the plan and the result of copying the survivors' data to emptied ZooKeeper servers."""
+
     needs_operator = True
 
     def show_plan(self, plan: Refill, *, dry_run: bool) -> None:
@@ -133,26 +143,34 @@ def _refill_lines(plan: Refill) -> Iterator[str]:
 
 
 def _positions(survivors: Mapping[str, ServerState]) -> str:
+    """Return each surviving server with the id (zxid) of its last ZooKeeper transaction."""
     return ", ".join(f"{name} at {state.zxid:#x}" for name, state in survivors.items())
 
 
 def _members(plan: Rebuild, role: Role) -> list[str]:
+    """Return the names of the hosts that will have this role after the rebuild."""
     return [host.name for host in plan.after.with_role(role)]
 
 
 def _lines(plan: Rebuild) -> Iterator[str]:
+    """Yield the lines of a rebuild's plan: whose data are used, which servers remain, what is lost, and what
+    restarts.
+    """
     yield f"ZooKeeper will be rebuilt from the data of {plan.newest} (last transaction: {_positions(plan.survivors)})"
     yield "changes that only the lost servers had will be gone"
     if not plan.resumed:
         yield f"each survivor will first copy its data to {plan.after.zookeeper.data_dir}/{plan.copy_name}"
+
     yield f"ZooKeeper servers afterwards: {host_list(_members(plan, Role.ZOOKEEPER), 60)}"
     if masters := _members(plan, Role.MASTER):
         yield f"masters afterwards: {host_list(masters, 60)}, with a quorum of {plan.after.mesos.quorum}"
     if marathons := _members(plan, Role.MARATHON):
         yield f"Marathons afterwards: {host_list(marathons, 60)}"
+
     if agents := [host.name for host in plan.lost if host.has(Role.AGENT)]:
         text = f"the tasks of {host_list(agents, 60)} will be replaced; apps with a volume there will get an empty one"
         yield click.style(text, fg="yellow")
     yield from loss_lines(plan.losses)
+
     yield "ZooKeeper, masters, agents and Marathon will restart"
     yield f"{plan.after.path.name}: the lost hosts will be deleted, and their addresses added to lost_hosts"

@@ -1,4 +1,8 @@
-"""`mesosctl recover secrets`."""
+"""The command `mesosctl recover secrets`, for an operator who has lost the local secrets of a secured cluster.
+
+The operation `RecoverSecrets` reads the passwords and certificates back from the hosts, and then replaces them all. The
+view here only prints its plan and its result (see `cli/view.py`).
+"""
 
 from __future__ import annotations
 
@@ -50,9 +54,12 @@ def secrets(
 
 
 class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
+    """Shows the plan and the result of recovering a cluster's secrets."""
+
     needs_operator = True
 
     def show_plan(self, plan: RecoveryPlan, *, dry_run: bool) -> None:
+        """Print which secrets will be stored on this machine, and whether they can be replaced with new ones now."""
         name, path = self.cluster.name, ClusterState(self.cluster.state_dir).secrets
         if not plan.pending:
             echo(f"Nothing to recover: this machine has the certificates and passwords of {name}.", wrap=True)
@@ -62,6 +69,7 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
                     wrap=True,
                 )
             return
+
         if plan.recovered:
             hosts = plan.recovered.hosts
             echo(
@@ -70,6 +78,7 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
             )
         if plan.replaces:
             echo(f"That file currently has different ones. They will be kept as {path.name}{KEPT}.", wrap=True)
+
         if plan.unreachable:
             echo(
                 f"They cannot be replaced yet, because {host_list(plan.unreachable, 60)} cannot be reached.", wrap=True
@@ -79,10 +88,12 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
         echo("Services will restart one at a time, up to three times. Tasks will keep running.", wrap=True)
 
     def show_outcome(self, plan: RecoveryPlan, outcome: Rotated) -> None:
+        """Print how to continue if the replacement was paused, and otherwise how to log in and what to do next."""
         if outcome.is_paused:
             for line in paused_lines(self.cluster, "recover secrets"):
                 echo(line, wrap=True)
             return
+
         echo()
         for line in login_lines(self.cluster):
             echo(line, wrap=True)

@@ -1,4 +1,9 @@
-"""`mesosctl recover without-backup`."""
+"""The command `mesosctl recover without-backup`, for a cluster whose ZooKeeper data are lost and have no backup.
+
+The operation `WithoutBackup` restarts the cluster with an empty Marathon. The tasks of the previous Marathon keep
+running unmanaged, until the user stops them with `--end-tasks`. The view here only prints the plan and the next step
+(see `cli/view.py`).
+"""
 
 from __future__ import annotations
 
@@ -39,6 +44,8 @@ def without_backup(inventory: Path, end_tasks: bool, dry_run: bool, yes: bool, o
 
 @dataclass
 class FreshStartView(ClusterView[FreshStart, Outcome]):
+    """Shows the plan of restarting the cluster without its previous state, and the next step."""
+
     end_tasks: bool
     needs_operator = True
 
@@ -47,6 +54,7 @@ class FreshStartView(ClusterView[FreshStart, Outcome]):
         show_list(f"{self.cluster.name} {state}:", _lines(plan, end_tasks=self.end_tasks))
 
     def show_result(self, plan: FreshStart, outcome: Outcome | None) -> None:
+        """Print the command to run next, unless this was a dry run with pending changes."""
         if self.exit_code(plan, outcome) is ExitCode.CHANGES_PENDING:
             return
         if plan.tasks and not self.end_tasks:
@@ -59,6 +67,7 @@ class FreshStartView(ClusterView[FreshStart, Outcome]):
 
 
 def _lines(plan: FreshStart, *, end_tasks: bool) -> Iterator[str]:
+    """Yield the lines of the plan: what is forgotten and restarted, and what happens to the old tasks and volumes."""
     if plan.restarts:
         yield "the previous apps, pods, quotas, weights and drains will be forgotten"
         yield "Marathon, masters and agents will restart"

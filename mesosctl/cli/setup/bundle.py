@@ -1,6 +1,8 @@
-"""`mesosctl bundle`: makes and shows the files from which hosts without internet are installed.
+"""The commands `mesosctl bundle create`, `show` and `verify`.
 
-The JSON document of `show`: the bundle's manifest, whose fields are those of `BundleManifest`, and `file` and `size`.
+A bundle is one file with the packages, tarballs and Docker images for installing hosts that have no internet access.
+`distribution/offline` builds and reads it; this module parses the options and prints. The JSON output of `show` has the
+fields of `BundleManifest`, plus `file` and `size`.
 """
 
 from __future__ import annotations
@@ -102,6 +104,7 @@ def create(
     """
     cluster = resolve_cluster(load(inventory, require_secrets=False))
     named = [requirements.named(name, arch or platform.machine()) for name in systems]
+
     ticker = Ticker()
     operation = CreateBundle(
         cluster=cluster,
@@ -113,6 +116,7 @@ def create(
         repo_files=repo_files,
         tell=ticker,
     )
+
     try:
         return perform_locally(operation, BundleView(ticker, begun=time.monotonic()), yes=yes, dry_run=dry_run)
     finally:
@@ -121,8 +125,11 @@ def create(
 
 @dataclass
 class BundleView(View[BundlePlan, BundleCreated]):
+    """Shows what `bundle create` will download, and the file that it has written."""
+
     ticker: Ticker
     begun: float
+    """When the command started, by `time.monotonic`."""
 
     def show_plan(self, plan: BundlePlan, *, dry_run: bool) -> None:
         self.ticker.end()
@@ -173,7 +180,10 @@ def verify(file: Path) -> ExitCode:
 
 
 class Ticker:
-    """Says what is being fetched: one line that changes on a terminal, a line for each part elsewhere."""
+    """A progress callback that prints what is being downloaded to standard error.
+
+    On a terminal it keeps rewriting one line. Elsewhere it prints one line for each part of the bundle.
+    """
 
     def __init__(self) -> None:
         self._lively = lively(sys.stderr)
@@ -188,19 +198,23 @@ class Ticker:
         self._last = what
 
     def end(self) -> None:
+        """Erase the progress line, so that other output can follow."""
         if self._lively and self._last:
             echo("\r\033[K", nl=False, err=True)
         self._last = ""
 
 
 def _ask_hosts(inventory: Path) -> list[TargetSystem]:
-    """The systems of the inventory's hosts. Raises MesosctlError if one does not answer."""
+    """Connect to the inventory's hosts and return their operating systems. Raises MesosctlError if one does not
+    answer.
+    """
     session = Session(inventory, RunOptions())
     session.catch_up(only_if_behind=True)
     return systems_of_hosts(session.context)
 
 
 def _plan(maker: BundleMaker) -> Iterator[str]:
+    """Yield lines that list the packages, tarballs and images that a new bundle will contain."""
     yield f"A bundle for {maker.cluster.name} ({plural(len(maker.cluster.hosts), 'host')}):"
     for system in maker.systems:
         needed = maker.downloads[system.folder]
@@ -219,13 +233,17 @@ def _components(system: TargetSystem) -> Iterator[str]:
 
 
 def _lines(offline_bundle: OfflineBundle) -> Iterator[str]:
+    """Yield lines that list what a bundle contains, with sizes: packages, builds of Mesos, tarballs and images."""
     manifest = offline_bundle.manifest
     size = f"{offline_bundle.size / 1e6:.0f} MB"
     yield f"{offline_bundle.path}: {size}, made for {manifest.cluster} on {manifest.created}"
+
     for system in manifest.systems:
         files = [file for name, file in manifest.files.items() if name.startswith(f"{system.folder}/")]
+        # One of the files is the package index.
         yield f"  {system.name}: {plural(len(files) - 1, 'package')}, {_size(files)}"
         yield from _components(system)
+
     for runtime in manifest.runtimes:
         python, size = f"{runtime.python[0]}.{runtime.python[1]}", _size([manifest.files[runtime.file]])
         yield f"  Mesos and Marathon of mesosctl {runtime.version} for Python {python}, {size}"

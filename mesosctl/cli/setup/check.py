@@ -1,8 +1,14 @@
-"""`mesosctl check`: the findings of the preflight check on the screen or as JSON, and their repair.
+"""The command `mesosctl check`, which runs the preflight checks on the hosts and, with --fix, repairs what it can.
 
-The JSON document: {"cluster": name, "ok": bool, "findings": [{"check": id, "host": name, "severity": "ok" | "warning" |
-"error", "message": text, "fix": text, "refusal": id}]}. `host` is "" for what concerns the whole cluster; `refusal` is
-the id of the safety check that refuses, "" for findings of other checks.
+The checks are in `inspection/check`. This module prints their results ("findings") as text, or as this JSON:
+
+    {"cluster": name, "ok": bool, "findings": [
+        {"check": id, "host": name, "severity": "ok" | "warning" | "error",
+         "message": text, "fix": text, "refusal": id}
+    ]}
+
+`host` is "" for a finding about the whole cluster. `refusal` is the id of the safety check that would refuse to change
+the cluster, and "" for the findings of other checks.
 """
 
 from __future__ import annotations
@@ -49,6 +55,7 @@ def check(inventory: Path, bundle: Path | None, fix: bool, dry_run: bool, yes: b
     session.catch_up()
     if fix and not (yes or dry_run):
         require_operator()
+
     findings, facts = _look(session)
     if fix and (step := repair.step(session.cluster, facts, findings)):
         _show(session, findings)
@@ -58,23 +65,28 @@ def check(inventory: Path, bundle: Path | None, fix: bool, dry_run: bool, yes: b
         code = session.perform(operation, view, yes=yes, dry_run=dry_run)
         if dry_run or code is ExitCode.INTERRUPTED:
             return code
+        # Check again, so that the result shows the hosts after the repairs.
         findings, _ = _look(session)
+
     render(findings, options.output, text=partial(_show, session), document=partial(_document, session))
     return ExitCode.OK if have_passed(findings) else ExitCode.FAILED
 
 
 class RepairView(ReportView[Plan, Outcome]):
+    """Shows the repairs of `check --fix`, but not their result."""
+
     def show_result(self, plan: Plan, outcome: Outcome | None) -> None:
-        """Print nothing: the result is that of the second check."""
+        """Print nothing, because the checks run again afterwards and their findings are the result."""
 
 
 def _look(session: Session) -> tuple[Sequence[Problem], Mapping[str, Facts]]:
+    """Run the preflight checks, and return their findings and the facts gathered from each host."""
     checked = check_hosts(replace(session.context, action="check"))
     return checked.results, checked.facts
 
 
 def _hosts(findings: Sequence[Problem]) -> list[str]:
-    """The hosts that findings are about, each once."""
+    """Return the hosts that the findings are about, without duplicates."""
     return list(dict.fromkeys(host for finding in findings for host in finding.hosts))
 
 
@@ -98,12 +110,15 @@ def _as_finding(result: Problem) -> dict[str, str]:
 
 
 def _show(session: Session, findings: Sequence[Problem]) -> None:
+    """Print the findings, and then a summary line with the numbers of errors and warnings."""
     width = shutil.get_terminal_size((100, 40)).columns
     for line in _lines(findings, width, verbose=session.options.verbose):
         echo(line)
+
     counts = {severity: sum(finding.severity is severity for finding in findings) for severity in Severity}
     if counts[Severity.OK] < len(findings):
         echo("\nFor more about a check: mesosctl explain ID")
+
     hosts = len(_hosts(findings))
     word, colour = ("passed", "green") if have_passed(findings) else ("failed", "red")
     verdict = click.style(word, fg=colour, bold=True)
@@ -112,14 +127,19 @@ def _show(session: Session, findings: Sequence[Problem]) -> None:
 
 
 def _lines(findings: Sequence[Problem], width: int, *, verbose: bool) -> Iterator[str]:
-    """The lines of a report. What is the same on several hosts is shown once. Passed checks are counted, or listed with
-    `verbose`."""
+    """Yield the lines for all findings, check by check, wrapped to `width`.
+
+    A finding that is the same on several hosts is shown once. A passed check gets one line with its hosts, and its
+    messages are shown only with `verbose`.
+    """
     for check_id in CHECKS:
         of_check = [finding for finding in findings if check_of(finding) == check_id]
         fine = [finding for finding in of_check if finding.severity is Severity.OK]
-        is_listed = verbose or check_id == "proxy-notes"  # notes have nothing but their text
+        # The proxy notes never fail, so their messages are all that they have to show.
+        is_listed = verbose or check_id == "proxy-notes"
         if fine and not is_listed:
             yield _line(Severity.OK, check_id, host_list(_hosts(fine), width - 27) or "the cluster")
+
         for finding in merged(of_check):
             if finding.severity is Severity.OK and not is_listed:
                 continue
@@ -134,7 +154,7 @@ def _line(severity: Severity, check_id: str, text: str) -> str:
 
 
 def _wrapped(head: str, text: str, width: int) -> list[str]:
-    """`head` and a text whose further lines are indented."""
+    """Return `head` followed by `text`, wrapped to `width` with a hanging indent. `head` may contain colour codes."""
     indent = " " * 27
     first = len(click.unstyle(head))
     lines = textwrap.wrap(" " * first + text, max(width, 60), subsequent_indent=indent, drop_whitespace=True) or [""]

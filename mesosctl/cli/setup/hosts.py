@@ -1,4 +1,9 @@
-"""`mesosctl hosts`: the SSH host keys that mesosctl trusts."""
+"""The commands `mesosctl hosts list` and `mesosctl hosts trust`, which manage the trusted SSH host keys.
+
+mesosctl connects only to hosts whose keys it has stored. `list` shows the stored keys, and `trust` fetches the hosts'
+keys and stores them. A "finding" (`HostKeyScan`) describes one host or bastion: its stored keys, and the key that it
+presented.
+"""
 
 from __future__ import annotations
 
@@ -43,6 +48,7 @@ def list_(inventory: Path, limit: tuple[str, ...], output: str) -> None:
 
 
 def _show_stored(findings: Sequence[HostKeyScan]) -> None:
+    """Print a table with a row for each stored key, and one for each server that has none."""
     rows = []
     for finding in findings:
         place = (finding.host, f"{finding.address}:{finding.port}")
@@ -90,6 +96,7 @@ def trust(
 
     cluster = load_inventory(inventory, require_secrets=False)
     plan = plan_trust(cluster, parse(limit, cluster).hosts, replace=replace, expect=expect)
+
     with text_hidden_by(output):
         fingerprints.show(plan)
         if dry_run:
@@ -97,6 +104,7 @@ def trust(
             return ExitCode.CHANGES_PENDING if plan.to_store else ExitCode.OK
         if plan.unconfirmed and not yes:
             fingerprints.confirm(plan)
+
     plan.apply()
     render(plan, output, text=partial(_show_added, cluster.state_dir / "known_hosts"), document=_trust_document)
     return ExitCode.OK if plan.trusts_all else ExitCode.FAILED
@@ -112,6 +120,7 @@ def _trust_document(plan: TrustPlan) -> list[dict[str, Any]]:
 
 
 def _document(finding: HostKeyScan) -> dict[str, Any]:
+    """Return the JSON object for one server: its address, the key that it presented, its stored keys, and any error."""
     document: dict[str, Any] = {
         "host": finding.host,
         "address": finding.address,
@@ -123,6 +132,7 @@ def _document(finding: HostKeyScan) -> dict[str, Any]:
             for key in finding.stored
         ],
     }
+
     if finding.problem:
         document["problem"] = {
             "cause": finding.problem.cause,

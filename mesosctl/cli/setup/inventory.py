@@ -1,4 +1,8 @@
-"""`mesosctl init`, `validate`, `schema` and `inventory`: write, check, describe and convert an inventory."""
+"""The commands that work on the inventory, the YAML file in which an operator declares a cluster.
+
+`init` writes a new inventory, `validate` checks one, `schema` prints its JSON Schema, and `inventory` converts it for
+Ansible. Only `init --from` contacts hosts. The docstring of a command is its text for --help.
+"""
 
 from __future__ import annotations
 
@@ -29,6 +33,7 @@ _VALUE_WIDTH = 32
 
 
 def _role_option(role: str, *names: str, help: str) -> Callable[[Function], Function]:
+    """Return the decorator for an option of `init`, such as --masters, that lists the hosts of one role."""
     return click.option(*names, role, metavar="HOST,...", multiple=True, help=help)
 
 
@@ -109,9 +114,11 @@ def init(
 
     key_file = key_file and key_file.absolute()
     done = ExitCode.OK
+    # A dry run prints the inventory instead of writing it, but fails as a real run would if the file exists.
     if dry_run and output != "-":
         refuse_existing(Path(output))
         output, done = "-", ExitCode.CHANGES_PENDING
+
     if existing:
         from mesosctl.cli.setup.takeover import take_over
 
@@ -123,6 +130,7 @@ def init(
         raise UsageError("a password is only needed with --from; otherwise no host is contacted")
     given_hosts, roles = with_roles(hosts, listed)
     text = initial(name, given_hosts, secure=not is_open, key_file=key_file, domains=domains, listed=roles)
+
     if output == "-":
         echo(text, nl=False)
         return done
@@ -132,6 +140,7 @@ def init(
 
 
 def _check_init_options(*, has_hosts: bool, has_roles: bool, has_domains: bool, existing: bool, is_open: bool) -> None:
+    """Raise a usage error if `init` got no hosts, or options that contradict each other. `existing` is --from."""
     if existing and has_roles:
         raise UsageError("--from reads the roles from the hosts", fix="give the hosts as arguments")
     if not (has_hosts or has_roles):
@@ -193,6 +202,7 @@ def inventory(inventory: Path, ansible: bool, name: str | None) -> None:
         raise UsageError("the format is missing", fix="add --ansible")
     cluster = load_inventory(inventory, require_secrets=False)
     ansible_inventory = AnsibleInventory(cluster)
+
     if name is not None:
         try:
             host = cluster.host(name)
@@ -200,6 +210,7 @@ def inventory(inventory: Path, ansible: bool, name: str | None) -> None:
             raise UsageError(f"the inventory has no host {name}") from None
         render(host, "json", document=ansible_inventory.variables)
         return
+
     ansible_inventory.write_known_hosts()
     render(ansible_inventory, "json", document=AnsibleInventory.document)
 
@@ -211,6 +222,10 @@ def _effective_settings(loaded: Loaded) -> list[EffectiveSetting]:
 
 
 def _collect_notes(loaded: Loaded, *, lists_settings: bool) -> list[str]:
+    """Return the notes that `validate` prints about a valid inventory.
+
+    If the settings are listed too, a note may say which edition of the defaults was assumed for them.
+    """
     from mesosctl.model.origins import notes
 
     if not loaded.cluster:
@@ -233,6 +248,7 @@ def _print_settings(settings: Sequence[EffectiveSetting]) -> None:
 
 
 def _summary(inventory: Path, loaded: Loaded) -> str:
+    """Return the last line of `validate`: whether the inventory is valid, and how many errors and warnings it has."""
     counts = ", ".join(
         f"{len(problems)} {word}{'' if len(problems) == 1 else 's'}"
         for problems, word in ((loaded.errors, "error"), (loaded.warnings, "warning"))
@@ -255,6 +271,7 @@ def _show(inventory: Path, settings: Sequence[EffectiveSetting] | None, loaded: 
 
 
 def _document(inventory: Path, settings: Sequence[EffectiveSetting] | None, loaded: Loaded) -> Fields:
+    """Return the JSON or YAML output of `validate`. `settings` is None unless --effective was given."""
     cluster = loaded.cluster
     result: dict[str, object] = {
         "inventory": str(inventory),

@@ -1,9 +1,15 @@
-"""`mesosctl proxy set`, `unset`, `show` and `test`.
+"""The commands `mesosctl proxy set`, `unset`, `show` and `test`, which manage the HTTP proxy settings on the hosts.
 
-JSON documents: set and unset print a run's; show {"cluster": name, "hosts": {NAME: [SETTING]}, "failures": {NAME: …}}
-with the fields of `mesosctl.inspection.proxy.proxy_settings.ToolSetting`; test the same with those of
-`mesosctl.inspection.proxy.proxy_routes.Route`. Both have "overrides": {NAME: [ProxyOverride]}, and test has "trials":
-{NAME: [ProxyTrial]}, with the fields of `mesosctl.facts.proxy`.
+A "tool" is a program on a host that has its own proxy configuration, such as apt, git or Docker. A "route" is the way
+that one tool takes to one address: directly, or through the proxy. A "trial" is a host's attempt to log in to the
+proxy. An "override" is another file that takes precedence over the settings that mesosctl writes.
+
+`set` and `unset` print the usual JSON report of a run. `show` and `test` print this:
+
+    {"cluster": name, "hosts": {NAME: [ITEM]}, "overrides": {NAME: [ProxyOverride]}, "failures": {NAME: …}}
+
+An ITEM has the fields of `ToolSetting` for `show`, and of `Route` for `test`. `test` adds
+`"trials": {NAME: [ProxyTrial]}`.
 """
 
 from __future__ import annotations
@@ -56,7 +62,10 @@ def proxy() -> None:
 
 
 def _url_or_inventory(ctx: click.Context, param: click.Parameter, value: str | None) -> str | None:
-    """Both arguments are optional, so the first one may be the inventory."""
+    """Return the first argument of `proxy set` if it is a URL. Otherwise take it as the inventory and return None.
+
+    Both arguments are optional, so a single argument may be either of them.
+    """
     if value and re.search(r"://|:[0-9]+/?$", value) and not Path(value).is_file():
         return value
     remember_inventory(ctx, param, value)
@@ -110,7 +119,10 @@ def unset(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOpt
 
 
 class ProxyView(ReportView[Plan, Outcome]):
-    needs_operator = False  # a script may run it without --yes as long as nothing changes
+    """Shows the changes of `proxy set` and `unset`, and warns about hosts that failed and may have the old settings."""
+
+    # A script may run these commands without --yes, as long as nothing needs to change.
+    needs_operator = False
 
     def show_advice(self, plan: Plan, outcome: Outcome | None, code: ExitCode) -> None:
         report = final_report(plan, outcome)
@@ -143,6 +155,7 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
 
 
 def _show_settings(cluster: Cluster, report: Report, review: SettingsReview) -> None:
+    """Print the text output of `proxy show`: the settings, the apps to restart, overriding files and failed hosts."""
     for line in _settings(review.settings, shutil.get_terminal_size((100, 40)).columns):
         echo(line)
     if review.settings and not any(review.settings.values()):
@@ -177,6 +190,7 @@ def test(urls: tuple[str, ...], inventory: Path, options: RunOptions) -> ExitCod
 
 
 def _show_routes(report: Report, review: RoutesReview) -> None:
+    """Print the text output of `proxy test`: the route tables, the login trials, overriding files and failed hosts."""
     for line in _tables(review.tools_and_routes):
         echo(line)
     for hosts, trial in group_by_finding(review.trials):
@@ -192,6 +206,7 @@ def _routes_document(report: Report, review: RoutesReview) -> Fields:
 def _document(
     report: Report, **parts: Mapping[str, Sequence[ToolSetting | Route | ProxyTrial | ProxyOverride]]
 ) -> Fields:
+    """Return the JSON output of `show` or `test`. Each keyword argument becomes a field with a list for each host."""
     document = {
         key: {host: [asdict(item) for item in items] for host, items in by_host.items()}
         for key, by_host in parts.items()
@@ -219,11 +234,15 @@ def _print_failures(report: Report) -> None:
 
 
 def _settings(by_host: Mapping[str, Sequence[ToolSetting]], width: int) -> Iterator[str]:
-    """A block for each tool; what is the same on several hosts once."""
+    """Yield a block of lines for each tool, with the value of each of its settings.
+
+    A value that several hosts share is shown once. If it differs from the inventory, the declared value follows it.
+    """
     groups: dict[tuple[str, str], dict[ToolSetting, list[str]]] = {}
     for host, settings in by_host.items():
         for setting in settings:
             groups.setdefault((setting.tool, setting.key), {}).setdefault(setting, []).append(host)
+
     shown = ""
     for (tool, key), values in groups.items():
         if tool != shown:
@@ -239,7 +258,7 @@ def _settings(by_host: Mapping[str, Sequence[ToolSetting]], width: int) -> Itera
 
 
 def _value(head: str, value: str, width: int, mark: str) -> Iterator[str]:
-    """A value under its key; a long list is broken after its commas, bars and blanks."""
+    """Yield `head`, then `value`, then `mark`, wrapped to `width`. Lines break after commas, `|` and spaces."""
     room = max(width - len(head), 40)
     lines = [""]
     for part in re.split(r"(?<=[,| ])", value):
@@ -253,7 +272,10 @@ def _value(head: str, value: str, width: int, mark: str) -> Iterator[str]:
 
 
 def _tables(routes_by_host: Mapping[str, tuple[frozenset[str], list[Route]]]) -> Iterator[str]:
-    """A table for each group of hosts with the same routes."""
+    """Yield the lines of one table for each group of hosts that have the same tools and routes.
+
+    `routes_by_host` maps each host to the names of its installed tools and to its routes.
+    """
     groups: dict[tuple[frozenset[str], tuple[Route, ...]], list[str]] = {}
     for host, (installed, routes) in routes_by_host.items():
         groups.setdefault((installed, tuple(routes)), []).append(host)
@@ -269,10 +291,12 @@ def _tables(routes_by_host: Mapping[str, tuple[frozenset[str], list[Route]]]) ->
 
 
 def _table(routes: Sequence[Route], tools: Sequence[str]) -> Iterator[str]:
+    """Yield a table with a row for each address and a column for each tool, followed by its legend."""
     given = {route.address for route in routes}
     cells = {(route.tool, _row(route, given)): route for route in routes}
     addresses = list(dict.fromkeys(address for _, address in cells))
     first = max(map(len, addresses), default=0) + 2
+
     yield f"  {'':<{first}}" + "".join(f"{tool:<9}" for tool in tools)
     for address in addresses:
         row = (_cell(cells.get((tool, address))) for tool in tools)
@@ -281,6 +305,7 @@ def _table(routes: Sequence[Route], tools: Sequence[str]) -> Iterator[str]:
 
 
 def _legend(routes: Sequence[Route]) -> Iterator[str]:
+    """Yield the proxies that the routes use, and an explanation of each mark (`*`, `!`, `?`) in the table."""
     proxies = sorted({route.via for route in routes if route.via})
     if proxies:
         yield f"  proxy: {', '.join(proxies)}"
@@ -294,12 +319,16 @@ def _legend(routes: Sequence[Route]) -> Iterator[str]:
 
 
 def _row(route: Route, given: Set[str]) -> str:
-    """The address of a route's row: git:// is a column next to http://, not a row."""
+    """Return the address of the row that shows this route.
+
+    A git:// address shares the row of the matching http:// address, if that was tested too.
+    """
     beside = route.address.replace("git://", "http://")
     return beside if beside in given else route.address
 
 
 def _cell(route: Route | None) -> str:
+    """Return the coloured cell for a route. `!` marks a wrong route, and `*` one that the tool cannot avoid."""
     if route is None:
         return f"{'':<9}"
     mark = "!" if route.wrong else "*" if route.excuse else ""

@@ -1,4 +1,8 @@
-"""`mesosctl render`: all files of all hosts, without contacting one."""
+"""The command `mesosctl render`, which writes the files that mesosctl would install on each host to a local folder.
+
+No host is contacted. `operations/setup/file_trees.py` computes and writes the files; this module parses the options and
+prints the result.
+"""
 
 from __future__ import annotations
 
@@ -59,6 +63,7 @@ def _document(family: str, trees: FileTrees) -> Fields:
 
 
 def _warn(cluster: Cluster) -> None:
+    """Print caveats about the rendered files: assumed defaults, placeholder secrets, and doubtful proxy settings."""
     if note := describe_assumption(cluster):
         echo(f"note: {note}", err=True)
     if cluster.secure and not has_secrets(cluster):

@@ -1,7 +1,8 @@
-"""`mesosctl selinux show` and `set`.
+"""The commands `mesosctl selinux show` and `mesosctl selinux set`, which report and change the hosts' SELinux mode.
 
-JSON documents: show {"cluster": name, "declared": mode, "hosts": {NAME: {"now": mode, "after_reboot": mode}},
-"failures": {NAME: …}}; set prints a run's.
+`set` prints the usual JSON report of a run. `show` prints this:
+
+    {"cluster": name, "declared": mode, "hosts": {NAME: {"now": mode, "after_reboot": mode}}, "failures": {NAME: …}}
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
 
 
 def _modes(run: Run) -> dict[str, tuple[str, str]]:
-    """Each host's mode now, and after a reboot."""
+    """Return each host's current SELinux mode, and the mode that it will have after a reboot."""
     return {name: (facts.selinux, facts.selinux_config or facts.selinux) for name, facts in run.facts.items()}
 
 
@@ -56,6 +57,7 @@ def _document(run: Run) -> Fields:
 
 
 def _show_modes(run: Run) -> None:
+    """Print a table with each host's modes or its failure, and then the mode that the inventory declares."""
     modes, failures = _modes(run), run.report.failures
     width = max(4, *(len(host.name) for host in run.hosts)) + 2
     echo(f"{'HOST':<{width}}{'NOW':<12}AFTER A REBOOT")
@@ -63,6 +65,7 @@ def _show_modes(run: Run) -> None:
         now, later = modes.get(name, ("", ""))
         failure = failures.get(name)
         echo(f"{name:<{width}}" + (f"{failure.cause}: {failure.message}" if failure else f"{now:<12}{later}"))
+
     exception = " (the default), except where it is disabled" if run.cluster.origins.omits_selinux else ""
     echo(f"\nThe inventory declares: {run.cluster.selinux.value}{exception}")
 
@@ -81,10 +84,14 @@ def set_(mode: str | None, inventory: Path, dry_run: bool, diff: bool, yes: bool
     """
     session = Session(inventory, options, uses_proxy=False)
     wanted = SelinuxMode(mode) if mode else session.cluster.selinux
+
+    # If the inventory does not mention SELinux, `bootstrap` leaves it disabled where it is, so no warning is due.
     stays_disabled = wanted is SelinuxMode.DISABLED and session.cluster.origins.omits_selinux
     if wanted is not session.cluster.selinux and not stays_disabled:
         echo(f"the inventory declares {session.cluster.selinux}: the next bootstrap will restore that", err=True)
+
     if mode:
-        session.catch_up(only_if_behind=True)  # later it would read the inventory again, and lose this mode
+        # Bring the inventory up to date now. If that happened later, it would be read again and this mode be lost.
+        session.catch_up(only_if_behind=True)
         session.context = replace(session.context, cluster=declaring(session.cluster, wanted))
     return session.perform(set_selinux(wanted), ReportView(session, diff=diff), yes=yes, dry_run=dry_run)

@@ -1,4 +1,8 @@
-"""`mesosctl init --from`: the inventory of a cluster that was set up by hand."""
+"""Implements `mesosctl init --from`, which writes the inventory of a cluster that was set up without mesosctl.
+
+The package `mesosctl.takeover` reads the hosts over SSH and drafts the inventory, the YAML file that declares a
+cluster. This module runs those steps, and tells the operator what was found and what to do next.
+"""
 
 from __future__ import annotations
 
@@ -24,10 +28,14 @@ from mesosctl.takeover.first_contact import provisional_cluster, store_keys, sur
 def take_over(
     hosts: Sequence[str], name: str | None, key_file: Path | None, output: str, options: RunOptions
 ) -> ExitCode:
-    """Read the hosts, write the inventory, and say what it leaves out. Changes nothing on the hosts."""
+    """Read the hosts' configuration, write an inventory that describes it, and report what the inventory leaves out.
+
+    `output` is the file to write, or `-` for standard output. Nothing on the hosts is changed.
+    """
     path = Path(output)
     if output != "-":
         refuse_existing(path)
+
     given = targets(expanded(hosts))
     cluster = provisional_cluster(name or "mesos", given, key_file, path)
     ask_passwords(options)
@@ -36,6 +44,7 @@ def take_over(
     if report.failed or report.interrupted:
         summary.show(report, options)
         return exit_code(report)
+
     read = [
         takeover.Read(target, "=" in argument, surveys[target.name])
         for target, argument in zip(given, hosts, strict=True)
@@ -46,6 +55,7 @@ def take_over(
         echo(text, nl=False)
         _show_findings(draft, others, given, "")
         return ExitCode.OK
+
     write_new(path, text)
     _show_findings(draft, others, given, output)
     if unknown := store_keys(load_inventory(path, require_secrets=False), {other.name for other in others}):
@@ -55,13 +65,17 @@ def take_over(
 
 
 def _show_findings(draft: Draft, others: Sequence[takeover.Other], given: Sequence[GivenHost], written: str) -> None:
-    """Print what was found, and what the operator has to provide or know. `written` is the inventory's file, or "" if
-    the inventory was printed; the notes then go to standard error."""
+    """Print the hosts that were found, the settings that the inventory leaves out, and the secrets to provide.
+
+    `unread_hosts` belong to the cluster but were not on the command line. `written` is the name of the inventory file.
+    It is "" if the inventory went to standard output, and this text then goes to standard error.
+    """
     to_stderr = not written
 
     echo(f"{written} written:" if written else "found:", err=to_stderr)
     for name, keys in draft.hosts.items():
         echo(f"  {name} ({keys['address']}): {', '.join(keys['roles'])}", err=to_stderr)
+
     if others:
         echo(
             "\nThese hosts belong to the cluster and were not read; their roles are as the other hosts report them:",
@@ -71,10 +85,12 @@ def _show_findings(draft: Draft, others: Sequence[takeover.Other], given: Sequen
             echo(f"  {other.name} ({other.address})", err=to_stderr)
         every = " ".join([*(target.address for target in given), *(other.address for other in others)])
         echo(f"To read them too: mesosctl init --from {every} --output ANOTHER_FILE", err=to_stderr)
+
     if draft.remarks:
         echo("\nOn the hosts, but not in the inventory:", err=to_stderr)
         for remark in draft.grouped:
             echo(f"  - {remark}", err=to_stderr)
+
     if draft.secrets:
         echo("\nSecrets are not written to the inventory. Set these variables first:", err=to_stderr)
         for needed in draft.secrets.values():
