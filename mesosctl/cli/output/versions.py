@@ -43,20 +43,22 @@ def present(cluster: Cluster, hosts: Sequence[HostStatus]) -> Iterator[str]:
     shows the releases instead.
     """
     releases = {host.host: (host.version, host.release) for host in hosts if host.version}
-    builds = Counter(version for version, _ in set(releases.values()))
-    versions = {name: release if builds[version] > 1 else version for name, (version, release) in releases.items()}
+    build_counts = Counter(version for version, _ in set(releases.values()))
+    versions = {
+        name: release if build_counts[version] > 1 else version for name, (version, release) in releases.items()
+    }
     if versions and cluster.mesos_kind is MesosKind.BUNDLED:
         yield f"Version of Mesos: bundled runtime {versions_text(versions)} (Mesos 1.x API)"
     elif versions:
         yield f"Version of Mesos: {versions_text(versions)}"
 
     servers = {host.host: host.standings.get(Role.ZOOKEEPER) for host in hosts}
-    if serving := {
+    if zookeeper_versions := {
         name: server.version
         for name, server in servers.items()
         if isinstance(server, ZooKeeperMember) and server.version
     }:
-        yield f"Version of ZooKeeper: {versions_text(serving)}"
+        yield f"Version of ZooKeeper: {versions_text(zookeeper_versions)}"
 
 
 def unfinalized(hosts: Sequence[HostStatus]) -> Iterator[str]:
@@ -67,15 +69,15 @@ def unfinalized(hosts: Sequence[HostStatus]) -> Iterator[str]:
     elif upgraded := [host for host in hosts if host.former_version]:
         # Skip hosts that run only ZooKeeper: they have no Mesos version, before or after.
         former = {host.host: host.former_version for host in upgraded if host.version}
-        changed = any(host.version not in ("", host.former_version) for host in upgraded)
-        since = f" from {versions_text(former)}" if changed else ""
+        has_version_changed = any(host.version not in ("", host.former_version) for host in upgraded)
+        since = f" from {versions_text(former)}" if has_version_changed else ""
         yield f"Upgrade{since}: `mesosctl upgrade --finalize` keeps it, `mesosctl rollback` undoes it"
 
 
 def forward(cluster: Cluster, plan: Report, statuses: Mapping[str, HostStatus], packages: Versions) -> Iterator[str]:
     """Yield a line for each program whose version an upgrade will change, such as `Mesos: 0.1.0 → 0.2.0`."""
-    new = _pending(plan, f"link {CURRENT}")
-    builds = {name: _Build(re.sub(r"-[0-9a-f]{8}$", "", release), release) for name, release in new.items()}
+    new_releases = _pending(plan, f"link {CURRENT}")
+    builds = {name: _Build(re.sub(r"-[0-9a-f]{8}$", "", release), release) for name, release in new_releases.items()}
     yield from _mesos(statuses, builds)
     yield from _zookeeper(statuses, new_zookeeper(cluster, plan))
     yield from _packages(packages)
@@ -92,19 +94,21 @@ def way_back(statuses: Mapping[str, HostStatus], former: Former) -> Iterator[str
     """Yield a line for each program whose version a rollback will change, and one if a package cannot be rolled
     back.
     """
-    old = {
+    former_builds = {
         name: _Build(statuses[name].former_version, release)
         for name, release in former.releases.items()
         if release and name in statuses
     }
-    yield from _mesos(statuses, old)
+    yield from _mesos(statuses, former_builds)
     yield from _zookeeper(statuses, former.zookeepers)
     yield from _packages(former.packages)
 
-    lost = {name: package for name, host in former.packages.items() for package in host.versions if not package.wanted}
-    if lost:
-        one = next(iter(lost.values()))
-        yield f"{one.name} will stay at {one.installed}: the package sources no longer have the previous version"
+    unavailable = {
+        name: package for name, host in former.packages.items() for package in host.versions if not package.wanted
+    }
+    if unavailable:
+        stuck = next(iter(unavailable.values()))
+        yield f"{stuck.name} will stay at {stuck.installed}: the package sources no longer have the previous version"
 
 
 def _pending(plan: Report, resource: str) -> dict[str, str]:

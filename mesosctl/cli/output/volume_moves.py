@@ -26,12 +26,12 @@ def volume_lines(plan: Departure) -> Iterator[str]:
     for kept in plan.kept:
         yield volume_line(replace(kept.volume, path=kept.path), "will stay on that host, in:")
 
-    spared = plan.volumes.moved_volumes | {kept.volume.id for kept in plan.kept}
-    doomed = [
-        replace(agent, volumes=tuple(volume for volume in agent.volumes if volume.id not in spared))
+    surviving_ids = plan.volumes.moved_volumes | {kept.volume.id for kept in plan.kept}
+    deleted_holdings = [
+        replace(agent, volumes=tuple(volume for volume in agent.volumes if volume.id not in surviving_ids))
         for agent in plan.holdings
     ]
-    yield from deletion_lines(doomed)
+    yield from deletion_lines(deleted_holdings)
 
     yield from dict.fromkeys(_loss_line(plan.host.name, loss) for loss in plan.volumes.losses)
     if plan.kept:

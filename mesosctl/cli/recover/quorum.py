@@ -82,12 +82,12 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
         servers = len(plan.after.with_role(Role.ZOOKEEPER))
         echo(f"\nZooKeeper has a quorum again, with {plural(servers, 'server')}. Next: mesosctl status")
         if servers < 3:
-            highest = learned.next_zookeeper_id(self.cluster) - 1
-            ids = "" if self.cluster.origins.has_lists else f", each with a zookeeper_id above {highest}"
+            highest_id = learned.next_zookeeper_id(self.cluster) - 1
+            id_advice = "" if self.cluster.origins.has_lists else f", each with a zookeeper_id above {highest_id}"
             echo(
                 "None of them may fail. To get back to three, give further hosts the roles zookeeper, master and "
                 "marathon\n"
-                f"in {self.cluster.path.name}{ids}. "
+                f"in {self.cluster.path.name}{id_advice}. "
                 "Then: mesosctl hosts trust && mesosctl bootstrap"
             )
 

@@ -103,13 +103,13 @@ def create(
     where it stopped.
     """
     cluster = resolve_cluster(load(inventory, require_secrets=False))
-    named = [requirements.named(name, arch or platform.machine()) for name in systems]
+    requested_systems = [requirements.named(name, arch or platform.machine()) for name in systems]
 
     ticker = Ticker()
     operation = CreateBundle(
         cluster=cluster,
         file=file or cluster.bundle or Path(f"{cluster.name}.bundle.tar"),
-        systems=named or _ask_hosts(inventory),
+        systems=requested_systems or _ask_hosts(inventory),
         packages=packages,
         images=images,
         apps=apps,
@@ -217,9 +217,9 @@ def _plan(maker: BundleMaker) -> Iterator[str]:
     """Yield lines that list the packages, tarballs and images that a new bundle will contain."""
     yield f"A bundle for {maker.cluster.name} ({plural(len(maker.cluster.hosts), 'host')}):"
     for system in maker.systems:
-        needed = maker.downloads[system.folder]
-        size = sum(download.size for download in needed)
-        yield f"  {system.name}: {plural(len(needed), 'package')} to download, {size / 1e6:.0f} MB"
+        downloads = maker.downloads[system.folder]
+        size = sum(download.size for download in downloads)
+        yield f"  {system.name}: {plural(len(downloads), 'package')} to download, {size / 1e6:.0f} MB"
         yield from _components(system)
     for tarball in maker.tarballs():
         yield f"  {tarball.title}"

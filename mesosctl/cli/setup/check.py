@@ -119,11 +119,11 @@ def _show(session: Session, findings: Sequence[Problem]) -> None:
     if counts[Severity.OK] < len(findings):
         echo("\nFor more about a check: mesosctl explain ID")
 
-    hosts = len(_hosts(findings))
+    host_count = len(_hosts(findings))
     word, colour = ("passed", "green") if have_passed(findings) else ("failed", "red")
     verdict = click.style(word, fg=colour, bold=True)
-    told = f"{plural(counts[Severity.ERROR], 'error')}, {plural(counts[Severity.WARNING], 'warning')}"
-    echo(f"\ncheck {session.cluster.name}: {verdict}; {told} on {plural(hosts, 'host')}")
+    totals = f"{plural(counts[Severity.ERROR], 'error')}, {plural(counts[Severity.WARNING], 'warning')}"
+    echo(f"\ncheck {session.cluster.name}: {verdict}; {totals} on {plural(host_count, 'host')}")
 
 
 def _lines(findings: Sequence[Problem], width: int, *, verbose: bool) -> Iterator[str]:
@@ -133,15 +133,15 @@ def _lines(findings: Sequence[Problem], width: int, *, verbose: bool) -> Iterato
     messages are shown only with `verbose`.
     """
     for check_id in CHECKS:
-        of_check = [finding for finding in findings if check_of(finding) == check_id]
-        fine = [finding for finding in of_check if finding.severity is Severity.OK]
+        check_findings = [finding for finding in findings if check_of(finding) == check_id]
+        passed = [finding for finding in check_findings if finding.severity is Severity.OK]
         # The proxy notes never fail, so their messages are all that they have to show.
-        is_listed = verbose or check_id == "proxy-notes"
-        if fine and not is_listed:
-            yield _line(Severity.OK, check_id, host_list(_hosts(fine), width - 27) or "the cluster")
+        shows_passed_messages = verbose or check_id == "proxy-notes"
+        if passed and not shows_passed_messages:
+            yield _line(Severity.OK, check_id, host_list(_hosts(passed), width - 27) or "the cluster")
 
-        for finding in merged(of_check):
-            if finding.severity is Severity.OK and not is_listed:
+        for finding in merged(check_findings):
+            if finding.severity is Severity.OK and not shows_passed_messages:
                 continue
             where = host_list(finding.hosts, width // 2) or "the cluster"
             yield from _wrapped(_line(finding.severity, check_id, f"{where}: "), finding.text, width)
@@ -156,6 +156,8 @@ def _line(severity: Severity, check_id: str, text: str) -> str:
 def _wrapped(head: str, text: str, width: int) -> list[str]:
     """Return `head` followed by `text`, wrapped to `width` with a hanging indent. `head` may contain colour codes."""
     indent = " " * 27
-    first = len(click.unstyle(head))
-    lines = textwrap.wrap(" " * first + text, max(width, 60), subsequent_indent=indent, drop_whitespace=True) or [""]
+    head_width = len(click.unstyle(head))
+    lines = textwrap.wrap(" " * head_width + text, max(width, 60), subsequent_indent=indent, drop_whitespace=True) or [
+        ""
+    ]
     return [head + lines[0].strip(), *lines[1:]]

@@ -107,33 +107,37 @@ def init(
     from mesosctl.inventory.initial import initial, refuse_existing, with_roles, write_new
     from mesosctl.model import Role
 
-    listed = {role: by_role[role] for role in Role if by_role.get(role)}
+    hosts_by_role = {role: by_role[role] for role in Role if by_role.get(role)}
     _check_init_options(
-        has_hosts=bool(hosts), has_roles=bool(listed), has_domains=bool(domains), existing=existing, is_open=is_open
+        has_hosts=bool(hosts),
+        has_roles=bool(hosts_by_role),
+        has_domains=bool(domains),
+        existing=existing,
+        is_open=is_open,
     )
 
     key_file = key_file and key_file.absolute()
-    done = ExitCode.OK
+    success_code = ExitCode.OK
     # A dry run prints the inventory instead of writing it, but fails as a real run would if the file exists.
     if dry_run and output != "-":
         refuse_existing(Path(output))
-        output, done = "-", ExitCode.CHANGES_PENDING
+        output, success_code = "-", ExitCode.CHANGES_PENDING
 
     if existing:
         from mesosctl.cli.setup.takeover import take_over
 
-        given = ctx.get_parameter_source("name") is not click.core.ParameterSource.DEFAULT
+        is_name_given = ctx.get_parameter_source("name") is not click.core.ParameterSource.DEFAULT
         options = RunOptions(ask_login=ask_login, ask_sudo=ask_sudo)
-        return take_over(hosts, name if given else None, key_file, output, options) or done
+        return take_over(hosts, name if is_name_given else None, key_file, output, options) or success_code
 
     if ask_login or ask_sudo:
         raise UsageError("a password is only needed with --from; otherwise no host is contacted")
-    given_hosts, roles = with_roles(hosts, listed)
+    given_hosts, roles = with_roles(hosts, hosts_by_role)
     text = initial(name, given_hosts, secure=not is_open, key_file=key_file, domains=domains, listed=roles)
 
     if output == "-":
         echo(text, nl=False)
-        return done
+        return success_code
     write_new(Path(output), text)
     echo(f"{output} written; next: mesosctl bootstrap {output}")
     return ExitCode.OK

@@ -126,7 +126,11 @@ class ProxyView(ReportView[Plan, Outcome]):
 
     def show_advice(self, plan: Plan, outcome: Outcome | None, code: ExitCode) -> None:
         report = final_report(plan, outcome)
-        if report and report.failures and (outcome or not plan.pending):
+        if not (report and report.failures):
+            return
+
+        is_only_a_plan = not outcome and plan.pending
+        if not is_only_a_plan:
             self.session.warn(
                 f"warning: {host_list(report.failures, 60)} may still have the previous proxy settings\n"
                 f"  → once that is fixed, repeat this command: mesosctl {report.action}"
@@ -179,10 +183,10 @@ def test(urls: tuple[str, ...], inventory: Path, options: RunOptions) -> ExitCod
     settings, or a tool takes another route than declared although it could be configured to.
     """
     session = Session(inventory, options)
-    wanted = [checked_url(url) for url in urls] or proxy_routes.addresses(session.cluster)
+    addresses = [checked_url(url) for url in urls] or proxy_routes.addresses(session.cluster)
     review = RoutesReview()
     with session.run("proxy test") as run:
-        review.gather(run, wanted)
+        review.gather(run, addresses)
     render(
         review, options.output, text=partial(_show_routes, run.report), document=partial(_routes_document, run.report)
     )
@@ -243,11 +247,11 @@ def _settings(by_host: Mapping[str, Sequence[ToolSetting]], width: int) -> Itera
         for setting in settings:
             groups.setdefault((setting.tool, setting.key), {}).setdefault(setting, []).append(host)
 
-    shown = ""
+    current_tool = ""
     for (tool, key), values in groups.items():
-        if tool != shown:
+        if tool != current_tool:
             yield click.style(tool, bold=True)
-            shown = tool
+            current_tool = tool
         for setting, hosts in values.items():
             where = "" if hosts == list(by_host) else f"{host_list(hosts, 40)}: "
             mark = "" if setting.as_declared else click.style("  not as declared", fg="red")
@@ -281,9 +285,9 @@ def _tables(routes_by_host: Mapping[str, tuple[frozenset[str], list[Route]]]) ->
         groups.setdefault((installed, tuple(routes)), []).append(host)
 
     probes = proxy_routes.list_probes()
-    for (installed, ways), hosts in groups.items():
+    for (installed, group_routes), hosts in groups.items():
         yield click.style(host_list(hosts, 80), bold=True)
-        yield from _table(ways, [probe.name for probe in probes if probe.name in installed])
+        yield from _table(group_routes, [probe.name for probe in probes if probe.name in installed])
         absent = [probe.name for probe in probes if probe.is_reported_if_missing and probe.name not in installed]
         if absent:
             yield f"  not installed: {', '.join(absent)}"
@@ -292,15 +296,15 @@ def _tables(routes_by_host: Mapping[str, tuple[frozenset[str], list[Route]]]) ->
 
 def _table(routes: Sequence[Route], tools: Sequence[str]) -> Iterator[str]:
     """Yield a table with a row for each address and a column for each tool, followed by its legend."""
-    given = {route.address for route in routes}
-    cells = {(route.tool, _row(route, given)): route for route in routes}
+    tested_addresses = {route.address for route in routes}
+    cells = {(route.tool, _row(route, tested_addresses)): route for route in routes}
     addresses = list(dict.fromkeys(address for _, address in cells))
-    first = max(map(len, addresses), default=0) + 2
+    address_width = max(map(len, addresses), default=0) + 2
 
-    yield f"  {'':<{first}}" + "".join(f"{tool:<9}" for tool in tools)
+    yield f"  {'':<{address_width}}" + "".join(f"{tool:<9}" for tool in tools)
     for address in addresses:
         row = (_cell(cells.get((tool, address))) for tool in tools)
-        yield f"  {address:<{first}}{''.join(row)}".rstrip()
+        yield f"  {address:<{address_width}}{''.join(row)}".rstrip()
     yield from _legend(routes)
 
 
@@ -318,13 +322,13 @@ def _legend(routes: Sequence[Route]) -> Iterator[str]:
         yield "  ? unknown: the Docker daemon is not running, or the host cannot isolate a tool from the network"
 
 
-def _row(route: Route, given: Set[str]) -> str:
+def _row(route: Route, tested_addresses: Set[str]) -> str:
     """Return the address of the row that shows this route.
 
     A git:// address shares the row of the matching http:// address, if that was tested too.
     """
-    beside = route.address.replace("git://", "http://")
-    return beside if beside in given else route.address
+    http_address = route.address.replace("git://", "http://")
+    return http_address if http_address in tested_addresses else route.address
 
 
 def _cell(route: Route | None) -> str:

@@ -83,15 +83,15 @@ def set_(mode: str | None, inventory: Path, dry_run: bool, diff: bool, yes: bool
     alone.
     """
     session = Session(inventory, options, uses_proxy=False)
-    wanted = SelinuxMode(mode) if mode else session.cluster.selinux
+    target_mode = SelinuxMode(mode) if mode else session.cluster.selinux
 
     # If the inventory does not mention SELinux, `bootstrap` leaves it disabled where it is, so no warning is due.
-    stays_disabled = wanted is SelinuxMode.DISABLED and session.cluster.origins.omits_selinux
-    if wanted is not session.cluster.selinux and not stays_disabled:
+    stays_disabled = target_mode is SelinuxMode.DISABLED and session.cluster.origins.omits_selinux
+    if target_mode is not session.cluster.selinux and not stays_disabled:
         echo(f"the inventory declares {session.cluster.selinux}: the next bootstrap will restore that", err=True)
 
     if mode:
         # Bring the inventory up to date now. If that happened later, it would be read again and this mode be lost.
         session.catch_up(only_if_behind=True)
-        session.context = replace(session.context, cluster=declaring(session.cluster, wanted))
-    return session.perform(set_selinux(wanted), ReportView(session, diff=diff), yes=yes, dry_run=dry_run)
+        session.context = replace(session.context, cluster=declaring(session.cluster, target_mode))
+    return session.perform(set_selinux(target_mode), ReportView(session, diff=diff), yes=yes, dry_run=dry_run)

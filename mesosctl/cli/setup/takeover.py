@@ -36,8 +36,8 @@ def take_over(
     if output != "-":
         refuse_existing(path)
 
-    given = targets(expanded(hosts))
-    cluster = provisional_cluster(name or "mesos", given, key_file, path)
+    given_hosts = targets(expanded(hosts))
+    cluster = provisional_cluster(name or "mesos", given_hosts, key_file, path)
     ask_passwords(options)
     with watch("init", [host.name for host in cluster.hosts], [], options, quiet=True) as listener:
         surveys, report = survey_hosts(cluster, listener)
@@ -45,26 +45,28 @@ def take_over(
         summary.show(report, options)
         return exit_code(report)
 
-    read = [
+    surveyed_hosts = [
         takeover.Read(target, "=" in argument, surveys[target.name])
-        for target, argument in zip(given, hosts, strict=True)
+        for target, argument in zip(given_hosts, hosts, strict=True)
     ]
-    draft, others = takeover.describe(read, name, key_file)
-    text = inventory.text(draft, others, path)
+    draft, unread_hosts = takeover.describe(surveyed_hosts, name, key_file)
+    text = inventory.text(draft, unread_hosts, path)
     if output == "-":
         echo(text, nl=False)
-        _show_findings(draft, others, given, "")
+        _show_findings(draft, unread_hosts, given_hosts, "")
         return ExitCode.OK
 
     write_new(path, text)
-    _show_findings(draft, others, given, output)
-    if unknown := store_keys(load_inventory(path, require_secrets=False), {other.name for other in others}):
-        echo(f"\nThe host keys of {host_list(unknown, 60)} are not known.\nfirst: mesosctl hosts trust {output}")
+    _show_findings(draft, unread_hosts, given_hosts, output)
+    if untrusted := store_keys(load_inventory(path, require_secrets=False), {other.name for other in unread_hosts}):
+        echo(f"\nThe host keys of {host_list(untrusted, 60)} are not known.\nfirst: mesosctl hosts trust {output}")
     echo(f"\nnext: mesosctl plan {output} --accept zookeeper-foreign --accept mesos-foreign")
     return ExitCode.OK
 
 
-def _show_findings(draft: Draft, others: Sequence[takeover.Other], given: Sequence[GivenHost], written: str) -> None:
+def _show_findings(
+    draft: Draft, unread_hosts: Sequence[takeover.Other], given_hosts: Sequence[GivenHost], written: str
+) -> None:
     """Print the hosts that were found, the settings that the inventory leaves out, and the secrets to provide.
 
     `unread_hosts` belong to the cluster but were not on the command line. `written` is the name of the inventory file.
@@ -76,15 +78,17 @@ def _show_findings(draft: Draft, others: Sequence[takeover.Other], given: Sequen
     for name, keys in draft.hosts.items():
         echo(f"  {name} ({keys['address']}): {', '.join(keys['roles'])}", err=to_stderr)
 
-    if others:
+    if unread_hosts:
         echo(
             "\nThese hosts belong to the cluster and were not read; their roles are as the other hosts report them:",
             err=to_stderr,
         )
-        for other in others:
+        for other in unread_hosts:
             echo(f"  {other.name} ({other.address})", err=to_stderr)
-        every = " ".join([*(target.address for target in given), *(other.address for other in others)])
-        echo(f"To read them too: mesosctl init --from {every} --output ANOTHER_FILE", err=to_stderr)
+        all_addresses = " ".join(
+            [*(target.address for target in given_hosts), *(other.address for other in unread_hosts)]
+        )
+        echo(f"To read them too: mesosctl init --from {all_addresses} --output ANOTHER_FILE", err=to_stderr)
 
     if draft.remarks:
         echo("\nOn the hosts, but not in the inventory:", err=to_stderr)
@@ -93,5 +97,5 @@ def _show_findings(draft: Draft, others: Sequence[takeover.Other], given: Sequen
 
     if draft.secrets:
         echo("\nSecrets are not written to the inventory. Set these variables first:", err=to_stderr)
-        for needed in draft.secrets.values():
-            echo(f"  {needed.variable}: {needed.what}", err=to_stderr)
+        for secret in draft.secrets.values():
+            echo(f"  {secret.variable}: {secret.what}", err=to_stderr)
