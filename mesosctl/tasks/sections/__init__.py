@@ -1,4 +1,5 @@
-"""The sections of the inventory that belong to a component, and the settings that they are read into.
+"""The sections of the inventory that configure a single component, such as `ingress` and `monitoring`.
 
-They are not in their components' folders, so that an inventory is validated without importing any component.
+Each module declares one section's keys as the fields of a class. The modules are here, and not in their components'
+folders, so that an inventory can be validated without importing any component.
 """

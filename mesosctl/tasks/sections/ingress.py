@@ -1,4 +1,8 @@
-"""HAProxy on the ingress hosts: the section `ingress` of an inventory."""
+"""Declares the keys of the inventory's section `ingress`.
+
+The ingress is the HAProxy that routes outside requests to Marathon's apps, by host name or by service port. Each field
+is one key, with its default, its type and the description that operators see (see `mesosctl.settings.fields`).
+"""
 
 from __future__ import annotations
 
@@ -18,6 +22,7 @@ LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory"
 
 
 def _parse_range(text: str) -> tuple[int, int]:
+    """Return the first and last port of `FIRST-LAST`, or of a single port."""
     first, _, last = text.partition("-")
     return int(first), int(last or first)
 
@@ -37,7 +42,7 @@ _DIRECTORY = Text("an https address", r"https://[A-Za-z0-9.:\[\]-]+(/[A-Za-z0-9.
 
 @frozen(kw_only=True)
 class Acme:
-    """The section `ingress.acme`."""
+    """The section `ingress.acme`: how to get certificates from an ACME server such as Let's Encrypt."""
 
     accept_terms: bool = field(
         metadata=inventory_key(BOOLEAN, "You agree to the server's terms of service. Must be true.", example="true")
@@ -113,7 +118,9 @@ class Ingress:
 
     @property
     def ranges(self) -> list[tuple[int, int]]:
+        """The first and last port of each range in `service_ports`."""
         return [_parse_range(text) for text in self.service_ports]
 
     def has_https(self, cluster: DeclaredCluster) -> bool:
+        """Whether the ingress serves HTTPS, which it does if it has any source of certificates."""
         return bool(cluster.secure or self.certificates or self.acme)

@@ -1,4 +1,8 @@
-"""Prometheus and Alertmanager: the section `monitoring` of an inventory."""
+"""Declares the keys of the inventory's section `monitoring`: Prometheus, the node exporter and Alertmanager.
+
+Each field is one key, with its default, its type and the description that operators see (see
+`mesosctl.settings.fields`).
+"""
 
 from __future__ import annotations
 
@@ -21,21 +25,28 @@ from mesosctl.support.frozen import frozen
 _URL = re.compile(r"https?://[!-~]+")
 _BROKEN_ESCAPE = re.compile("%(?![0-9A-Fa-f]{2})")
 _TOKEN = re.compile(r"[@?]|/[\w-]{20,}(/|$)")
+"""Matches a URL that seems to contain a secret: credentials, a query, or a long path segment."""
 _ADDRESS = Text("a mail address such as ops@example.com", r"[A-Za-z0-9._%+='-]+@[A-Za-z0-9.-]+")
 
 
 class WebhookKind(CopiedSecretKind):
-    """A URL, or a reference to one. Messages never repeat it, because it may contain a token."""
+    """Reads a webhook's URL, or a reference to one (`env:NAME`, `file:PATH`), as a secret.
+
+    Error messages never repeat the URL, because it may contain a token.
+    """
 
     expected = "an http or https URL, env:NAME or file:PATH"
     note = expected
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
+        """Return the webhook as a `Secret`. A plain-text URL gets a warning only if it seems to contain a token."""
         if isinstance(node, nodes.Scalar) and _URL.fullmatch(node.text) and not _TOKEN.search(node.text):
-            reader.hide(node.mark)  # no warning, but a short token may have gone unnoticed
+            # Hide the line in messages anyway, because `_TOKEN` does not recognise short tokens.
+            reader.hide(node.mark)
             webhook = Secret(LITERAL, node.text)
         else:
             webhook = super().read(node, path, reader)
+
         if isinstance(webhook, Secret) and webhook.value and not _is_url(webhook.value):
             source = f"`{path[-1]}`" if webhook.reference == LITERAL else f"the value of {webhook.reference}"
             return reader.error(node.mark, f"{source} is not an http or https URL", expected=self.expected)
@@ -52,6 +63,7 @@ def _is_url(text: str) -> bool:
 
 
 def _parse_server(text: str) -> str:
+    """Parse the mail server's `HOST:PORT`. The port is required."""
     server = form.parse_web_host(text)
     if not re.search(r":[0-9]+$", server):
         raise Wrong("the mail server has no port", f"{server}:587")
@@ -59,7 +71,7 @@ def _parse_server(text: str) -> str:
 
 
 def _check_mail(values: dict[str, Any], path: KeyPath, reader: SettingsReader) -> None:
-    """Report keys of `mail` that make no sense without another one."""
+    """Report a user name without a password or the reverse, and a password or CA without TLS."""
     for given, needed in (("username", "password"), ("password", "username")):
         if given in values and needed not in values:
             reader.complain((*path, given), f"`{given}` needs `{needed}`", involved=((*path, needed),))
@@ -141,5 +153,6 @@ class Monitoring:
 
     @property
     def secrets(self) -> tuple[Secret, ...]:
+        """The secrets in this section: the webhooks and the mail password."""
         mail = self.alerts.mail
         return (*self.alerts.webhooks, *([mail.password] if mail and mail.password else []))

@@ -1,5 +1,5 @@
-"""The guide's chapter "SSH".
+"""Sets up SSH access to the cluster's hosts, as in the chapter "SSH" of docs/install-guide.md.
 
-`keys` says who may log in to a node, and `client` how the masters' start scripts do so. `accounts` takes revoked keys
-out of every account. The connections of mesosctl itself are in `mesosctl/transport`.
+`keys` decides who may log in to a host. `client` configures how Mesos' start scripts on the masters log in to the other
+hosts. `accounts` removes revoked keys from every account. mesosctl's own connections are in `mesosctl/transport`.
 """

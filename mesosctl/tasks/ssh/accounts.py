@@ -1,7 +1,11 @@
-"""Takes keys out of mesosctl's blocks in every account of a host, not only in the one that this run logs in to.
+"""Removes SSH keys from the authorized_keys of every account on a host, not only the one that mesosctl logs in to.
 
-Colleagues may each log in to an account of their own, and their control machines put a block there. Nothing is ever
-added to such a block, and lines outside it are never changed. `accounts.sh` has the functions that do the work.
+Each operator may log in to a personal account, where mesosctl keeps a marked *block* of keys in authorized_keys. A
+revoked key must be removed from all these blocks. This module never adds a key to a block, and never changes lines
+outside of one.
+
+It only builds shell commands, with a `check` that succeeds if nothing is left to do. The shell functions that do the
+work are in `accounts.sh`.
 """
 
 from __future__ import annotations
@@ -18,11 +22,14 @@ from mesosctl.templates.filters import sh
 REVOKED_KEYS = "revoked keys in all accounts"
 _ENCODED_KEY = re.compile(r"(?<!\S)AAAA[A-Za-z0-9+/=]+(?!\S)")
 _NO_LINE = "^#$"
-"""Matches no line that has a key."""
+"""A pattern that matches no line with a key."""
 
 
 def without_revoked(cluster: Cluster, *, is_thorough: bool) -> list[Command]:
-    """The resource that deletes the revoked and replaced keys, if there are any. For `is_thorough` see `program`."""
+    """Return the resource that deletes the revoked and replaced keys, or an empty list if there are none.
+
+    `build_program` explains `is_thorough`.
+    """
     keys = cluster.keys.replaced
     if not _ENCODED_KEY.search(keys):
         return []
@@ -33,7 +40,11 @@ def without_revoked(cluster: Cluster, *, is_thorough: bool) -> list[Command]:
 
 
 def all_removed(cluster: Cluster) -> Command:
-    """For `reset`. Blocks do not name their cluster, but the comment of each key does."""
+    """Return the resource with which `mesosctl reset` deletes all of this cluster's keys from the local accounts.
+
+    The deletion is its `revert` command. The keys are recognised by the cluster's name in their comment, because a
+    block does not say which cluster it belongs to.
+    """
     name = cluster.name.replace(".", "[.]")
     functions = _program(f" mesosctl-{name}( |$)", is_thorough=True)
     check = "each_file name_local_file | grep '^still in '"
@@ -46,10 +57,10 @@ def all_removed(cluster: Cluster) -> Command:
 
 
 def program(keys: str, *, is_thorough: bool) -> str:
-    """The functions of `accounts.sh`, set to look for these public keys, one a line.
+    """Return the shell functions of `accounts.sh`, set up to look for the public keys in `keys`, one on each line.
 
-    They always search the local accounts and those that the host's log of changes names. A thorough search also has
-    all accounts of a directory service, which is too expensive for every `plan`.
+    They always search the local accounts, and the accounts that appear in the host's log of mesosctl's changes. With
+    `is_thorough` they also search all accounts of a directory service, which is too slow for every `plan`.
     """
     encoded = sorted({key.replace("+", "[+]") for key in _ENCODED_KEY.findall(keys)})
     pattern = f"[[:blank:]]({'|'.join(encoded)})([[:space:]]|$)" if encoded else _NO_LINE

@@ -1,8 +1,11 @@
-"""How OpenSSH's client on a master reaches the nodes, without taking anything from root's own `ssh`.
+"""Configures OpenSSH's client on the masters, so that root can log in to the cluster's other hosts ("nodes").
 
-The start scripts have a configuration of their own, so root's ~/.ssh/config and theirs do not affect each other.
-A plain `ssh NODE` gets the node's port, and the nodes' key if that opens a shell, from the system's configuration.
-OpenSSH reads that after root's own, and does not warn of keys in it that do not exist. Format: ssh_config(5).
+Mesos' start scripts log in with the *nodes' key*, and use a configuration file of their own. That file and root's
+~/.ssh/config do not affect each other.
+
+For a plain `ssh NODE`, a block in the system-wide configuration sets the node's port, and also the nodes' key unless
+that is restricted to the start scripts. OpenSSH reads the system-wide file after root's own, so root's settings win,
+and it does not warn about keys there that do not exist. The format is described in ssh_config(5).
 """
 
 from __future__ import annotations
@@ -24,11 +27,14 @@ USUAL_PORT = 22
 DEFAULT_KEYS = ("id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk", "id_xmss", "id_dsa")
 """The files in ~/.ssh that OpenSSH tries if no configuration names a key, in its order."""
 _NAMES_WIDTH = 900
-"""Old versions of OpenSSH refuse a line of more than 1,024 characters."""
+"""The longest list of host names on one line. Old versions of OpenSSH refuse lines of more than 1,024 characters."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts, *, has_key: bool) -> list[Resource]:
-    """`has_key`: whether the masters have the nodes' private key."""
+    """Return the client's configuration for a master, or its removal for any other host.
+
+    `has_key` says whether the masters have the nodes' private key. Without it they get no configuration either.
+    """
     reaches_nodes = has_key and host.has(Role.MASTER)
     return [
         _scripts_config(cluster, facts, reaches_nodes=reaches_nodes),
@@ -45,8 +51,12 @@ def _scripts_config(cluster: Cluster, facts: Facts, *, reaches_nodes: bool) -> R
 
 
 def _system_config(cluster: Cluster, facts: Facts, *, reaches_nodes: bool) -> list[Resource]:
-    """Our block: in a drop-in if OpenSSH reads those, or else in the main file. It is removed from the other."""
-    # sshd accepts a restricted key, and then refuses the command. Root's password would never be asked for.
+    """Return mesosctl's block for the system-wide configuration, and its removal from the other possible place.
+
+    The block goes into a drop-in file if the host's OpenSSH reads those, and otherwise into the main file.
+    """
+    # A restricted key is left out. sshd would accept it and then refuse the command, so that ssh would never get to ask
+    # for root's password.
     key = "" if cluster.hardening.restrict_node_key else node_key_path(facts)
     text = _system_text(cluster, key) if reaches_nodes else ""
 
@@ -63,7 +73,10 @@ def node_key_path(facts: Facts) -> str:
 
 
 def names_among_peers(host: Host) -> list[str]:
-    """What the other hosts call a host, without a name that means another machine to them."""
+    """Return the names and addresses by which the other hosts may refer to a host.
+
+    The host's name is left out if it would lead them to another machine, such as a gateway.
+    """
     if is_in_dns(host):
         return list(host.aliases)
     if is_named_after_foreign_address(host) or _is_named_after_gateway(host):
@@ -72,7 +85,7 @@ def names_among_peers(host: Host) -> list[str]:
 
 
 def _is_named_after_gateway(host: Host) -> bool:
-    """Whether the name is that of a machine which forwards a port to this host."""
+    """Whether the host's name is really that of another machine, which forwards a port to this host's sshd."""
     if host.ssh.address:
         return host.ssh.address.startswith(f"{host.name}:")
     return host.name == host.entry and host.ssh.port not in (USUAL_PORT, host.sshd_port)
@@ -90,7 +103,10 @@ def _scripts_text(cluster: Cluster) -> str:
 
 @once_per_cluster
 def _system_text(cluster: Cluster, key: str) -> str:
-    """`key` is empty if root's logins are not to use the nodes' key."""
+    """Return the text of the system-wide block, with the hosts grouped by SSH port, or "" if none needs settings.
+
+    `key` is the path of the nodes' key, or "" if a plain `ssh` must not use it.
+    """
     names_by_port: dict[int, list[str]] = {}
     for host in cluster.hosts:
         needs_settings = bool(key) or host.sshd_port != USUAL_PORT

@@ -1,9 +1,12 @@
-"""The guide's chapter "SSH": the control machine can log in to every node, and so can the masters, without a prompt.
+"""Installs the SSH keys with which operators and masters log in to every host ("node") without a prompt.
 
-Every operator has their own key, and a host accepts the keys of all of them. There is one nodes' key. Only the masters
-have its private half, because the start scripts run there. Host keys come from the inventory into the system's known
-hosts, so that nothing has to be trusted on first use. `client` has the masters' client configuration. Formats:
-sshd(8) "AUTHORIZED_KEYS FILE FORMAT" and "SSH_KNOWN_HOSTS FILE FORMAT".
+Each operator has a personal key, and a host accepts the keys of all operators. The cluster also has one *nodes' key*,
+which every host accepts for root. Only the masters have its private half, because Mesos' start scripts run there. The
+host keys from the inventory are written to the system's known hosts, so that nothing has to be trusted on first use.
+
+The functions return *resources*, which describe the desired files, and marked blocks of lines within files. `client.py`
+has the masters' client configuration. This follows the chapter "SSH" of docs/install-guide.md, and sshd(8) describes
+the formats of both files.
 """
 
 from __future__ import annotations
@@ -25,12 +28,15 @@ TITLE = "SSH"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    # The other accounts come last, so that a failure there keeps no key from being installed or replaced.
+    # The other accounts come last, so that a failure there does not prevent installing or replacing keys.
     return [*own_resources(cluster, host, facts), *accounts.without_revoked(cluster, is_thorough=False)]
 
 
 def own_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """The resources that concern root and the account of this run's login."""
+    """Return the SSH resources for root, and for the account that mesosctl logs in to.
+
+    They install the operators' keys, the nodes' key, the known hosts and the client's configuration.
+    """
     login = _login(host, facts)
     folders = [_ssh_folder(user) for user in dict.fromkeys([root(facts), login])]
     operator_access = _operator_access(cluster, facts, login)
@@ -38,7 +44,7 @@ def own_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
     has_only_revoked_node_key = bool(cluster.keys.node_public) and not _node_key_lines(cluster)
     if cluster.keys.leaves_node_key or has_only_revoked_node_key:
-        # This control machine does not know the nodes' key, so the host keeps what it has of it.
+        # This control machine does not have the current nodes' key, so the host's copies of it are left unchanged.
         client_config = client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)
         return [*folders, *operator_access, known_hosts, *client_config]
 
@@ -53,7 +59,10 @@ def own_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def remaining_operators(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """The login's block without the revoked keys, if it has any. It gains no key."""
+    """Return resources that remove revoked keys from the operators' keys in the account that mesosctl logs in to.
+
+    No key is added. The list is empty if the account has no revoked key.
+    """
     login = _login(host, facts)
     present = facts.ssh.operator_keys.get(login.name, ())
     remaining = operator_keys(present, "", cluster.keys.replaced)
@@ -63,7 +72,7 @@ def remaining_operators(cluster: Cluster, host: Host, facts: Facts) -> list[Reso
 
 
 def revoked_lines(cluster: Cluster) -> str:
-    """The keys that this or any other control machine has revoked or replaced."""
+    """Return the keys that this or any other control machine has revoked or replaced, one on each line."""
     recorded = cluster.record.revoked_keys if cluster.record else ()
     return "\n".join(dict.fromkeys((*cluster.keys.replaced.splitlines(), *recorded)))
 
@@ -77,6 +86,7 @@ def _ssh_folder(user: User) -> Directory:
 
 
 def _operator_access(cluster: Cluster, facts: Facts, login: User) -> list[Resource]:
+    """Return the resources that authorize all operators' keys for the account `login`."""
     keys = cluster.keys
 
     # The host's present keys stay, so that one operator's run does not lock out another.
@@ -86,7 +96,9 @@ def _operator_access(cluster: Cluster, facts: Facts, login: User) -> list[Resour
 
 
 def operator_keys(present: Iterable[str], own: str, replaced: str) -> str:
-    """The lines of the present keys and of this control machine's own, each key once, without the replaced ones."""
+    """Return the lines of authorized_keys in `present` and `own`, without duplicates and without the keys in
+    `replaced`.
+    """
     lines_by_key: dict[str, str] = {}
     for line in (*present, *own.strip().splitlines()):
         lines_by_key.setdefault(key_of(line), line)
@@ -96,14 +108,17 @@ def operator_keys(present: Iterable[str], own: str, replaced: str) -> str:
 
 
 def key_of(line: str) -> str:
-    """The key in a line of authorized_keys, without options and comment."""
+    """Return the key's type and base64 text in a line of authorized_keys, without options and comment."""
     without_quoted_text = re.sub(r'"(?:\\"|[^"])*"', '""', line)
     match = re.search(r"(?:^|\s)([\w.@-]+)[ \t]+(AAAA\S+)", without_quoted_text)
     return f"{match[1]} {match[2]}" if match else line.strip()
 
 
 def _authorized_keys(user: User, facts: Facts, *, name: str, lines: str) -> list[Resource]:
-    """A block of keys in the file from which sshd reads the user's keys. Other people's keys stay."""
+    """Return the resources that put `lines` into the block `name` of the file from which sshd reads a user's keys.
+
+    Keys outside the block are kept. If sshd reads no such file for the user, the resources only print a note.
+    """
     usual_path = f"{user.home}/.ssh/authorized_keys"
     path = facts.ssh.authorized_keys.get(user.name, usual_path)
 
@@ -126,7 +141,7 @@ def _authorized_keys(user: User, facts: Facts, *, name: str, lines: str) -> list
 
 @once_per_cluster
 def _node_key_lines(cluster: Cluster) -> str:
-    """The nodes' key, for authorized_keys. There are two lines while it is being replaced."""
+    """Return the lines of authorized_keys for the nodes' key. There are two while the key is being replaced."""
     revoked = {key_of(line) for line in cluster.keys.replaced.splitlines()}
     lines = [line for line in cluster.keys.node_public.strip().splitlines() if key_of(line) not in revoked]
     if cluster.hardening.restrict_node_key:
@@ -135,7 +150,7 @@ def _node_key_lines(cluster: Cluster) -> str:
 
 
 def _restrictions(cluster: Cluster) -> str:
-    """The options of authorized_keys that limit a key to the start scripts of the masters."""
+    """Return the options for authorized_keys that limit a key to the start scripts on the masters."""
     # sshd compares `from` with the client's IP address, so masters that are addressed by name cannot be listed.
     masters = [host.address for host in cluster.with_role(Role.MASTER)]
     can_list_masters = bool(masters) and all(is_address(master) for master in masters)
@@ -147,7 +162,7 @@ def _restrictions(cluster: Cluster) -> str:
 
 
 def _command_filter(cluster: Cluster) -> str:
-    """A script that runs the requested command only if it starts or stops Mesos, or tests the login."""
+    """Return a script that runs the requested command only if it starts or stops Mesos, or tests the login."""
     daemon = f"{cluster.mesos.prefix}/sbin/mesos-daemon.sh"
     allowed = (
         "true",
@@ -165,6 +180,7 @@ def _command_filter(cluster: Cluster) -> str:
 
 
 def _private_node_key(cluster: Cluster, host: Host, facts: Facts) -> Resource:
+    """Return the file with the nodes' private key for a master, or its removal for any other host."""
     path = client.node_key_path(facts)
     private_key = cluster.keys.node_private
 
@@ -180,7 +196,7 @@ def _known_hosts(cluster: Cluster) -> str:
 
 
 def _known_names(host: Host) -> str:
-    """The first field of a host's line in the known hosts."""
+    """Return the first field of a host's line in known_hosts: its names, with the port if that is not 22."""
     names = client.names_among_peers(host)
     if host.sshd_port == client.USUAL_PORT:
         return ",".join(names)

@@ -1,4 +1,8 @@
-"""A Java runtime for ZooKeeper (8 or later for 3.6 to 3.9) and Apache's Marathon."""
+"""Installs a Java runtime on the hosts that run ZooKeeper or Apache's Marathon.
+
+ZooKeeper 3.6 to 3.9 need Java 8 or later. The inventory's `java.package` chooses the package. Its value `auto` picks
+the one for the host's operating system, and `none` installs nothing.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from mesosctl.tasks.mesos.python import runs_bundled
 TITLE = "Java"
 
 FEDORA_WITHOUT_JAVA_21 = 45
-"""The first release of Fedora without that package."""
+"""The first release of Fedora that has no package of Java 21."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -22,16 +26,17 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def is_needed(cluster: Cluster, host: Host, facts: Facts) -> bool:
-    """Whether a host runs Java programs. The bundled Marathon is not one."""
+    """Whether a host runs Java programs. mesosctl's own ("bundled") Marathon is written in Python."""
     return host.has(Role.ZOOKEEPER) or (host.has(Role.MARATHON) and not runs_bundled(cluster, host, facts))
 
 
 def default_package(facts: Facts) -> str:
-    """The headless runtime of the host's release."""
+    """Return the name of the headless Java runtime in the host's operating system release."""
     if facts.family != "redhat":
         return "default-jre-headless"
     if facts.os_id == "amzn":
         return "java-17-amazon-corretto-headless"
+
     release = int(facts.os_version.partition(".")[0] or 0)
     if facts.os_id == "fedora":
         version = "21" if release < FEDORA_WITHOUT_JAVA_21 else "25"

@@ -1,7 +1,7 @@
-"""Limits of open files and processes for login sessions, which also apply to programs that the start scripts start over
-ssh.
+"""Sets the limits of open files and processes for login sessions on every host.
 
-The wildcard does not apply to root, which has its own lines. Format: limits.conf(5).
+They also apply to the programs that Mesos' start scripts start over SSH. The file has separate lines for root, because
+the wildcard `*` does not apply to root. Its format is described in limits.conf(5).
 """
 
 from __future__ import annotations
@@ -19,6 +19,8 @@ PATH = "/etc/security/limits.d/mesosctl.conf"
 
 
 class LimitLines(NamedTuple):
+    """The values for the file's template: the maximum numbers of open files and of processes."""
+
     nofile: int
     nproc: int
 

@@ -1,7 +1,8 @@
-"""Keeps needrestart away from the cluster's services.
+"""Configures needrestart so that it does not restart the cluster's services.
 
-From Ubuntu 24.04 on it restarts services after unattended upgrades, on all hosts at about the same time, which can cost
-ZooKeeper and the masters their quorum. It still lists them as outdated.
+From Ubuntu 24.04 on, needrestart restarts services after unattended upgrades. It does so on all hosts at about the same
+time, which can cost ZooKeeper and the masters their quorum. With this configuration it still lists the services as
+outdated.
 """
 
 from __future__ import annotations
@@ -16,7 +17,10 @@ TITLE = "needrestart"
 PATH = "/etc/needrestart/conf.d/mesosctl.conf"
 _HEAD = "# Written by mesosctl. These services restart one host at a time.\n"
 _ON_EVERY_HOST = ("zookeeper", "mesos-master", "mesos-agent", "marathon")
-"""Other services are only listed on their hosts, so that a new component does not change the file everywhere."""
+"""The services that are listed on every host.
+
+Any other service is listed only where it runs, so that adding a component does not change the file on all hosts.
+"""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -28,4 +32,5 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _exemption(pattern: str) -> str:
+    """Return the line of needrestart's Perl configuration that exempts the services which match a pattern."""
     return rf"$nrconf{{override_rc}}{{qr(^{pattern}\.service$)}} = 0;" + "\n"

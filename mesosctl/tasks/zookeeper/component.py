@@ -1,7 +1,10 @@
-"""ZooKeeper as a component: its place in the cluster, and how its servers report whether they have a quorum.
+"""Describes ZooKeeper to the rest of mesosctl, and works out the ensemble's health for `status` and `doctor`.
 
-The verdict is based on each server's own report (`srvr`): it names a mode only while the server takes part in a quorum.
-One that opens no session counts as missing, whatever it reports.
+`COMPONENT` lists ZooKeeper's role, service, folders and log. Its probe sends ZooKeeper's command `srvr` to the server
+on each host, parses the replies, and combines them into a verdict on the ensemble.
+
+A server reports a mode, such as leader or follower, only while it is part of a quorum. A server that refuses to open a
+client session counts as missing, whatever mode it reports.
 """
 
 from __future__ import annotations
@@ -34,13 +37,14 @@ class ZooKeeperMember:
     """The state of a ZooKeeper server, as it reports it."""
 
     mode: str
-    """`leader`, `follower`, `observer`, `standalone`; "" while it takes no part in a quorum."""
+    """`leader`, `follower`, `observer` or `standalone`. It is "" while the server is not part of a quorum."""
     version: str = ""
     zxid: str = ""
     connections: int = 0
     latency: str = ""
     """Minimum/average/maximum in milliseconds."""
     nodes: int = 0
+    """The number of znodes."""
     refuses_sessions: bool = False
 
     @property
@@ -65,14 +69,14 @@ LEVELS = {EnsembleVerdict.HEALTHY: "good", EnsembleVerdict.NO_QUORUM: "bad", Ens
 
 @frozen(kw_only=True)
 class Ensemble:
-    """The verdict on ZooKeeper."""
+    """The health of the whole ensemble. `members` is its size, and the tuples hold host names."""
 
     verdict: EnsembleVerdict
     members: int
     leaders: tuple[str, ...]
     followers: tuple[str, ...]
     missing: tuple[str, ...]
-    """Members that take no part, or did not respond."""
+    """The members that are not part of the quorum, or did not respond."""
 
     @property
     def to_lose(self) -> int:
@@ -84,12 +88,14 @@ class Ensemble:
         return self.verdict is EnsembleVerdict.HEALTHY
 
     def describe(self, unasked: frozenset[str]) -> Description:
+        """Return the ensemble's line in the summary of `status`: its leader, followers, and how many may still fail."""
         details = []
         if self.leaders:
             followers = following(len(self.followers), self.members - len(self.leaders), "follower")
             details = [f"leader {', '.join(self.leaders)}, {followers}"]
         elif self.verdict is not EnsembleVerdict.UNKNOWN:
             details = ["no leader"]
+
         if self.verdict in (EnsembleVerdict.HEALTHY, EnsembleVerdict.DEGRADED) and self.members > 1:
             spare = f"tolerates {plural(self.to_lose, 'more failure')}"
             details.append(spare if self.to_lose else "the next failure will cost the quorum")
@@ -97,6 +103,7 @@ class Ensemble:
 
 
 def ask(cluster: Cluster, host: Host) -> str:
+    """Return the shell script that reports the local server's reply to `srvr`, and whether it refuses sessions."""
     refuses = service.refuses_sessions(cluster, "_srvr", tls_unless=f"{STATE_DIR}/dirty/zookeeper")
     return f"""\
 _srvr=$({service.srvr(cluster)} | tr -d '\\r')
@@ -106,6 +113,7 @@ if {refuses}; then tell refuses_sessions yes; fi
 
 
 def read(answer: PrintedValues) -> ZooKeeperMember:
+    """Parse the output of `build_status_script`."""
     lines = (line.partition(":") for line in answer.all("srvr"))
     fields = {key.strip(): value.strip() for key, _, value in lines}
 
@@ -132,7 +140,10 @@ def _problems(member: ZooKeeperMember) -> Iterator[Problem]:
 
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
-    """The verdict on the ensemble; None if there is none, or if some members did not respond."""
+    """Combine the servers' states into the ensemble's health.
+
+    Returns None if the cluster has no ZooKeeper, or if `hosts` lacks one of its servers.
+    """
     statuses = asked(cluster, Role.ZOOKEEPER, hosts)
     if not statuses:
         return None
@@ -146,7 +157,8 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
         verdict = EnsembleVerdict.DEGRADED if election.missing else EnsembleVerdict.HEALTHY
     else:
         unasked = sum(status.failure is not None for status in statuses.values())
-        # A server that runs and takes no part would have joined a quorum, if it reached one.
+        # The unreachable servers might have a quorum. But a running server would have joined it, if it could reach
+        # them.
         is_looking = any(_runs(statuses[name]) for name in election.missing) and not serving
         may_have_quorum = unasked > 0 and serving + unasked >= needed and not is_looking
         verdict = EnsembleVerdict.UNKNOWN if may_have_quorum else EnsembleVerdict.NO_QUORUM
@@ -171,12 +183,13 @@ def _folders(cluster: Cluster) -> Folders:
 
 
 def _folders_in_use(facts: Facts) -> Folders:
+    """Return the data directories in the host's current zoo.cfg, if mesosctl wrote that file."""
     server = facts.zookeeper
     return Folders(data=tuple(filter(None, (server.data_dir, server.log_dir)))) if server.ours else Folders()
 
 
 def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """A release, and the servers' ids, wherever their data are or were."""
+    """Return what `reset` must also remove: an unpacked release, and `myid` in the declared and current folders."""
     folders = dict.fromkeys((*_folders(cluster).all, *_folders_in_use(facts).all))
     return [Archive(source=Path(), sha256="", path=HOME), *(FileReverted(path=f"{path}/myid") for path in folders)]
 

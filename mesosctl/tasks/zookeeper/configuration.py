@@ -1,11 +1,15 @@
-"""The guide's chapter "Zookeeper", second half: user, folders, zoo.cfg, myid, logging with rotation, and the service.
+"""Configures a ZooKeeper server: its user, folders, zoo.cfg, myid, log rotation and service files.
 
-The ids of `server.N` and `myid` come from the inventory, never from the order of hosts. Reconfiguration at run time is
-off, so that ZooKeeper does not rewrite zoo.cfg. Format and defaults: ZooKeeper Administrator's Guide 3.8,
-"Configuration Parameters".
+This is the second half of the chapter "Zookeeper" in docs/install-guide.md. The functions return *resources*, which
+describe the desired files and directories. A server's *place* is its data directories, client port and client address
+(see `place.py`).
+
+The ids in `server.N` and `myid` come from the inventory, never from the order of hosts. Dynamic reconfiguration is off,
+so that ZooKeeper does not rewrite zoo.cfg. For the format and the defaults, see "Configuration Parameters" in the
+ZooKeeper Administrator's Guide 3.8.
 
 A setting of zoo.cfg that has its own key in the inventory is a line of `templates/etc/zookeeper/conf/zoo.cfg.j2`, and
-gets its value in `_zoo_cfg`. The others are `DEFAULTS`, or come from `zookeeper.settings`.
+gets its value in `_render_zoo_cfg`. The others come from `DEFAULTS` or from `zookeeper.settings`.
 """
 
 from __future__ import annotations
@@ -34,11 +38,11 @@ UNIT = "/etc/systemd/system/zookeeper.service"
 INIT_SCRIPT = "/etc/init.d/zookeeper"
 
 DEFAULTS = {
-    # One server is an ensemble of one: a standalone server could never grow.
+    # Even a single server runs as an ensemble, because a standalone server could never get more members.
     "standaloneEnabled": "false",
     "reconfigEnabled": "false",
-    # A follower tries five times to reach a new leader, by default every 100 ms. A busy machine does not listen by
-    # then, and if nobody can be spared for the quorum, the next election takes 20 seconds to come.
+    # A follower tries five times to reach a new leader, by default every 100 ms. A leader on a busy machine is not
+    # listening yet by then. If the quorum needs that follower, the next election starts only after 20 seconds.
     "leaderConnectDelayDuringRetryMs": "500",
 }
 """Settings of zoo.cfg that `zookeeper.settings` can override. Any change restarts the servers of existing clusters."""
@@ -55,10 +59,11 @@ class ProcessSettings(NamedTuple):
     launcher: str
     nofile: int
     directories: tuple[str, ...]
-    """Their file systems are mounted before the service starts."""
+    """The directories whose file systems must be mounted before the service starts."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return everything that configures a host's server, or what removes it if the host no longer has the role."""
     if not host.has(Role.ZOOKEEPER):
         return [*_retired_server(facts), *tls.removed(facts)]
 
@@ -82,7 +87,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _zoo_cfg_files(cluster: Cluster, facts: Facts, place_before_move: Mapping[str, str] | None) -> list[Resource]:
-    """zoo.cfg, and the future one if the server has to move."""
+    """Return zoo.cfg. If the server has to move, it keeps the current place, and zoo.cfg.next has the new one."""
     declared = _zoo_cfg(cluster, place.declared(cluster))
     current = _zoo_cfg(cluster, place_before_move) if place_before_move else declared
     files: list[Resource] = [File(path=ZOO_CFG, content=current, notify=(SERVICE,), reread_by=("mesos-metrics",))]
@@ -95,7 +100,7 @@ def _zoo_cfg_files(cluster: Cluster, facts: Facts, place_before_move: Mapping[st
 
 
 def _zoo_cfg(cluster: Cluster, server_place: Mapping[str, str]) -> str:
-    """The text of zoo.cfg for a server with these directories, port and address."""
+    """Return the text of zoo.cfg for a server with the directories, port and address in `server_place`."""
     zookeeper = cluster.zookeeper
     members = sorted(cluster.with_role(Role.ZOOKEEPER), key=lambda host: host.zookeeper_id or 0)
 
@@ -119,9 +124,11 @@ def _zoo_cfg(cluster: Cluster, server_place: Mapping[str, str]) -> str:
 
 
 def _further_settings(cluster: Cluster, server_place: Mapping[str, str]) -> dict[str, str]:
+    """Return the settings of zoo.cfg that have no key of their own in the inventory."""
     settings = {**DEFAULTS, **cluster.zookeeper.settings, **tls.settings(cluster)}
 
-    # The operator sets the address among these settings, but like the port it changes only when the server moves.
+    # The operator sets clientPortAddress in `zookeeper.settings`. Like the port, it may change only when the server
+    # moves, so it is taken from the place.
     if "clientPortAddress" in server_place:
         settings["clientPortAddress"] = server_place["clientPortAddress"]
     else:
@@ -135,6 +142,7 @@ def _myid(host: Host, server_place: Mapping[str, str]) -> File:
 
 
 def _directories(cluster: Cluster, facts: Facts, *, will_move: bool) -> list[Directory]:
+    """Return the server's data and log directories, each with its owner and the entries that ZooKeeper writes there."""
     zookeeper = cluster.zookeeper
     data_paths = (zookeeper.data_dir, zookeeper.data_log_dir)
     paths_in_use = (facts.zookeeper.data_dir, facts.zookeeper.log_dir, zookeeper.log_dir)
@@ -160,7 +168,7 @@ def _directories(cluster: Cluster, facts: Facts, *, will_move: bool) -> list[Dir
 
 
 def _keys_by_directory(cluster: Cluster) -> dict[str, str]:
-    """The server's directories, each with the first key of the inventory that names it."""
+    """Return each of the server's directories with the first inventory key that declares it."""
     zookeeper = cluster.zookeeper
     keys = {zookeeper.data_dir: "zookeeper.data_dir"}
     if zookeeper.data_log_dir:
@@ -170,7 +178,7 @@ def _keys_by_directory(cluster: Cluster) -> dict[str, str]:
 
 
 def _java_files(cluster: Cluster, facts: Facts) -> list[File]:
-    """The JVM's options, and rotating logs for both logging libraries that ZooKeeper's releases use."""
+    """Return the JVM's options, and log rotation settings for both logging libraries that ZooKeeper releases use."""
     process = _process_settings(cluster, facts)
     return [_templated(path, process) for path in JAVA_FILES]
 
@@ -200,11 +208,12 @@ def _process_settings(cluster: Cluster, facts: Facts) -> ProcessSettings:
 
 
 def _templated(path: str, process: ProcessSettings, mode: str = "0644") -> File:
+    """Return the file at `path`, rendered from its template. A change of it restarts the server."""
     return File(path=path, content=render(path, process), mode=mode, notify=(SERVICE,))
 
 
 def _retired_server(facts: Facts) -> list[Resource]:
-    """Removes the server from a host that is no longer a member. Its data stay."""
+    """Return the resources that remove mesosctl's server from a host that is no longer a member. Its data is kept."""
     if not facts.zookeeper.ours:
         return []
 

@@ -1,7 +1,11 @@
-"""Which ZooKeeper server has which id, and which ids are retired, according to the hosts.
+"""Assigns ids to ZooKeeper servers, so that each keeps its id and no id is ever reused.
 
-A server that changes its id forgets its votes, and a new server with an old id could be taken for its predecessor. So
-the servers record all ids that were given out (`mesosctl.tasks.identity`), and an inventory with lists needs none.
+A server that changes its id forgets its votes, and a new server with an old id could be mistaken for its predecessor.
+So the servers record all ids that were ever assigned (see `mesosctl.tasks.identity`). An id that is no longer in use is
+*retired*.
+
+An inventory may declare each `zookeeper_id` itself. If it only lists hosts by role (`has_lists`), the ids are worked
+out here from what the hosts report.
 """
 
 from __future__ import annotations
@@ -17,13 +21,14 @@ from mesosctl.tasks import identity
 from mesosctl.tasks.zookeeper.members import ensembles
 
 HIGHEST = 255
+"""The highest id that a ZooKeeper server can have."""
 
 Claim = tuple[int, str]
-"""An id, and the address of a server that has it."""
+"""A server id, and the address of a host that has it according to a `myid`, a zoo.cfg or a record."""
 
 
 def assign_zookeeper_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster in which each ZooKeeper server keeps its id, and each new one has an id that none has had.
+    """Return the cluster with ids in which each existing server keeps its own, and each new one gets an unused id.
 
     Raises RefusedError if no id is left for a new server.
     """
@@ -31,7 +36,7 @@ def assign_zookeeper_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluste
 
 
 def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
-    """Return the ids that are in use and those that are retired, once the declared servers are the ensemble."""
+    """Return the ids that will be in use, and those that will be retired, once the inventory is applied."""
     records = [host.identity.record.zookeeper for host in facts.values() if host.identity.record]
     records.append(cluster.origins.learned.zookeeper)
     retired = {number for record in records for number in record.retired}
@@ -42,9 +47,11 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
     recorded = [claim for record in records for claim in record.servers if claim[0] not in retired]
     used = retired | {number for number, _ in (*configured, *recorded)}
 
+    # The inventory declares the ids itself, so only the retired ones need to be recorded.
     if not cluster.origins.has_lists:
         return ZooKeeperIds(retired=tuple(sorted(used - {host.zookeeper_id for host in cluster.hosts})))
 
+    # A server's own `myid` has priority over zoo.cfg, and zoo.cfg over the records.
     own = _read_own_ids(cluster, facts, [*configured, *recorded])
     known = ZooKeeperIds(servers=_pick_first_claims(cluster, [*own, *configured, *recorded]), retired=tuple(used))
     members = learned.apply_to(cluster, replace(cluster.origins.learned, zookeeper=known)).with_role(Role.ZOOKEEPER)
@@ -71,9 +78,10 @@ def _read_own_ids(cluster: Cluster, facts: Mapping[str, Facts], claims: list[Cla
 
 
 def _list_aliases(cluster: Cluster, host: Host, facts: Facts) -> set[str]:
-    """Return everything by which the ensemble may know a server, including its address before a move.
+    """Return every name and address by which the ensemble may know a server, including its former addresses.
 
-    If another host is still at that address, this one is a clone of it, and the address does not count.
+    A former address does not count if another host of the inventory has it, because this host is then a clone of that
+    one.
     """
     previous = identity.own_addresses(facts) - {own for other in cluster.hosts for own in (other.address, other.entry)}
     return {*host.aliases, *previous}

@@ -1,8 +1,11 @@
-"""Plans the changes from the ensemble's present members to the declared ones: one server at a time.
+"""Plans how to change a ZooKeeper ensemble from its current members to the inventory's, one server at a time.
 
-A change of members is safe if every majority of the old ensemble shares a member with every majority of the new one,
-because then no server can be elected that has not seen the last commit (Administrator's Guide, "Ensemble sizing";
-Paxos). Adding or removing a single server is always safe.
+A change is safe if every majority of the old ensemble shares a member with every majority of the new one. No server can
+then be elected that has not seen the last commit (see Paxos, and "Ensemble sizing" in the Administrator's Guide).
+Adding or removing a single server is always safe.
+
+The module also has the functions with which the safety checks examine the servers' members and data. `facts` is what
+each reachable host has reported, by host name.
 """
 
 from __future__ import annotations
@@ -19,7 +22,7 @@ from mesosctl.support.text import bracketed
 
 @frozen()
 class MemberChange:
-    """A server joins or leaves."""
+    """One step of the plan: a server joins the ensemble, or servers leave it."""
 
     before: Cluster
     """The cluster with its members before the change, as far as the inventory has them."""
@@ -33,18 +36,21 @@ class MemberChange:
 
 
 def changes(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[MemberChange, ...]:
-    """The changes that lead to the declared members, in their order.
+    """Return the steps that lead from the current members to the declared ones, in order.
 
-    None if there is nothing to change, or if no server has data yet: then all start together. Unreachable servers leave
-    first and together, because they cannot be told of steps in between. Then new ones join, and the remaining ones
-    leave last.
+    Unreachable servers leave first, and all in one step, because they cannot be configured for steps in between. Then
+    the new servers join one by one, and finally the other old ones leave one by one.
+
+    The result is empty if there is nothing to change. It is also empty if no server has data yet, because all servers
+    can then start together.
     """
     goal = {host.zookeeper_id or 0: host.name for host in cluster.with_role(Role.ZOOKEEPER)}
     present = _present(cluster, facts)
     if not goal or not present:
         return ()
-    # After an interruption servers may differ. The ensemble with more differences from the declared one is the older
-    # one.
+
+    # After an interrupted change, servers may be in different ensembles. Start from the older one, which differs more
+    # from the declared ensemble.
     peers = max(present, key=lambda ensemble: (len(ensemble.keys() ^ goal.keys()), sorted(ensemble)))
     names = {bracketed(alias): host.name for host in cluster.hosts for alias in (host.entry, host.address)}
     servers = {number: goal.get(number) or names.get(address, address) for number, address in peers.items()}
@@ -63,7 +69,11 @@ def changes(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[MemberChange,
 
 
 def _turns(servers: Mapping[int, str], goal: Mapping[int, str], reached: Collection[str]) -> list[list[int]]:
-    """The ids that join or leave in each change. Both ensembles are given as hosts by id."""
+    """Return the ids that join or leave in each step.
+
+    `servers` and `goal` are the current and the declared ensemble, as host names by id. `reached` has the names of the
+    hosts that answered.
+    """
     leaving = sorted(servers.keys() - goal.keys(), reverse=True)
     silent = [number for number in leaving if servers[number] not in reached]
     turns = [silent] if silent else []
@@ -73,9 +83,13 @@ def _turns(servers: Mapping[int, str], goal: Mapping[int, str], reached: Collect
 
 
 def _present(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, str]]:
-    """The ensembles that servers belong to, as addresses by id. There are two after an interrupted change."""
+    """Return the ensemble of each server as addresses by id, or nothing if no server has data.
+
+    After an interrupted change, the result also has the ensemble from before that change.
+    """
     if not any(server_data(cluster, host_facts).commits for host_facts in facts.values()):
         return []
+
     present: list[dict[int, str]] = []
     for name, host_facts in facts.items():
         host, peers = cluster.host(name), host_facts.zookeeper.peers
@@ -83,6 +97,7 @@ def _present(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, str
             present.append({host.zookeeper_id: bracketed(host.address)})
         elif peers and (host_facts.zookeeper.serves or host.has(Role.ZOOKEEPER)):
             present.append({number: peer.address for number, peer in peers.items()})
+
     for numbers in unread(cluster, facts):
         if larger := next((ensemble for ensemble in present if numbers <= ensemble.keys()), None):
             present.append({number: larger[number] for number in numbers})
@@ -90,7 +105,10 @@ def _present(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, str
 
 
 def with_members(cluster: Cluster, members: Mapping[int, str]) -> Cluster:
-    """The cluster with these servers, as host names by id; one without a name is no longer in the inventory."""
+    """Return a copy of the cluster in which exactly `members`, which are host names by id, are ZooKeeper servers.
+
+    A member that is not a host of the inventory is ignored.
+    """
     ids = {name: number for number, name in members.items()}
 
     def as_member(host: Host) -> Host:
@@ -105,8 +123,9 @@ def with_members(cluster: Cluster, members: Mapping[int, str]) -> Cluster:
 def majorities_meet(old: set[int], new: set[int]) -> bool:
     """Whether every majority of the old servers shares a server with every majority of the new ones.
 
-    Each majority contains at least as many staying servers as its size minus the number of the others. Two such sets
-    must overlap if together they are larger than the number of staying servers.
+    A majority can avoid the servers that are in both ensembles only as far as its own ensemble has other servers. That
+    gives the fewest common servers in an old and in a new majority. The two must overlap if these numbers add up to
+    more than there are common servers.
     """
     stay = len(old & new)
     fewest_old = len(old) // 2 + 1 - (len(old) - stay)
@@ -115,12 +134,17 @@ def majorities_meet(old: set[int], new: set[int]) -> bool:
 
 
 def unread(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[set[int]]:
-    """The ensembles before a change that some servers have not read yet, without servers that have no data."""
+    """Yield the ids of the ensemble that a server still runs with, for each server that awaits a restart.
+
+    Such a server has not read its new zoo.cfg yet. Its previous ensemble is taken to be the servers in that file,
+    except those without data, which are only joining.
+    """
     members = {host.zookeeper_id: facts.get(host.name) for host in cluster.with_role(Role.ZOOKEEPER)}
     without_data = [host for host in cluster.hosts if host.name in facts and _is_empty(cluster, facts[host.name])]
     ids = {host.zookeeper_id for host in without_data}
-    # In a change of several steps, hosts that join later do not have the role yet.
+    # Compare addresses too: in a change of several steps, hosts that join later have no role and no id yet.
     addresses = {bracketed(host.address) for host in without_data}
+
     for host_facts in members.values():
         if host_facts and host_facts.zookeeper.pending:
             peers = host_facts.zookeeper.peers.items()
@@ -129,14 +153,15 @@ def unread(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[set[int]]:
 
 
 def _is_empty(cluster: Cluster, facts: Facts) -> bool:
+    """Whether the host's server is known to have no data that clients wrote."""
     data = server_data(cluster, facts)
     return not data.commits and not data.unread
 
 
 def ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, Peer]]:
-    """The ensembles that hosts are configured for; an interrupted change leaves two.
+    """Return the different ensembles in the hosts' zoo.cfg files. An interrupted change leaves two.
 
-    Hosts that left the ensemble count only if no present member has a configuration.
+    Hosts that are no longer members count only if no member has a configuration.
     """
     members = {host.name for host in cluster.with_role(Role.ZOOKEEPER)}
     configured: list[dict[int, Peer]] = []
@@ -151,7 +176,10 @@ def ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, Pe
 
 
 def server_data(cluster: Cluster, facts: Facts) -> DataDirectory:
-    """The data of the present server, or those in the directory where one would start."""
+    """Return the facts about the directory with a server's data: the log directory if it has commits, else `dataDir`.
+
+    On a host without a server, these are the directories that the inventory declares.
+    """
     server = facts.zookeeper
     data = server.directory(server.data_dir or cluster.zookeeper.data_dir)
     log = server.directory(server.log_dir or cluster.zookeeper.data_log_dir or cluster.zookeeper.data_dir)
@@ -165,10 +193,11 @@ def is_set_up(cluster: Cluster, facts: Facts) -> bool:
 
 
 def emptied(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, list[str]]:
-    """The hosts whose ZooKeeper ran before and has no data now, by the directory that is empty.
+    """Return the hosts whose ZooKeeper has run before but has no data now, grouped by data directory.
 
-    A directory with `myid` alone may be that of a server whose first start failed. It counts if an agent has
-    registered, which proves that ZooKeeper has had data. A server that serves has them in its memory.
+    A directory without commits, such as one with only `myid`, may belong to a server whose first start failed. It
+    counts as emptied only if an agent has registered, which proves that ZooKeeper had data. It does not count while the
+    server is serving, because the data is then in its memory.
     """
     was_used = any(of_host.mesos.agent and of_host.mesos.agent.started for of_host in facts.values())
     hosts_by_directory: dict[str, list[str]] = {}

@@ -1,8 +1,11 @@
-"""Recognizes an ensemble whose data are left on too few servers for a quorum, because the others are empty.
+"""Detects a ZooKeeper ensemble in which only a minority of the servers still has the data, and the others are empty.
 
-Empty servers vote like any other. A majority of them could elect a leader without the survivors, who would then drop
-their data to follow it. `recover quorum` avoids that: it starts only as many as the survivors need for a quorum, so
-that no election is held without all of those.
+The servers with data are the *survivors*. Empty servers vote like any other, so a majority of them could elect an empty
+leader. The survivors would then discard their data to follow it. The safety checks therefore refuse to simply start
+such an ensemble.
+
+`mesosctl recover quorum` avoids the danger. It starts only as many empty servers as the survivors need for a quorum, so
+that every election includes all survivors.
 """
 
 from __future__ import annotations
@@ -21,20 +24,21 @@ from mesosctl.tasks.zookeeper.members import emptied, is_set_up, server_data
 
 @frozen(kw_only=True)
 class Minority:
-    """The servers of such an ensemble, by name."""
+    """An ensemble whose data is left on too few servers for a quorum. The servers are given by host name."""
 
     survivors: tuple[str, ...]
     empty: tuple[str, ...]
     silent: tuple[str, ...]
-    """They cannot be reached, and may have later changes than the survivors."""
+    """The servers that cannot be reached. They may have later changes than the survivors."""
     quorum: int
 
     @property
     def needed(self) -> tuple[str, ...]:
-        """The empty servers that complete a quorum."""
+        """The empty servers that must start to give the survivors a quorum."""
         return self.empty[: self.quorum - len(self.survivors)]
 
     def problem(self, cluster: Cluster) -> Problem:
+        """Return the problem that describes this state to the operator, with advice on how to recover."""
         what = (
             f"{host_list(self.empty, 60)} {'has' if len(self.empty) == 1 else 'have'} lost ZooKeeper's data. They are "
             f"still on {host_list(self.survivors, 60)}, but a quorum needs {self.quorum} servers, and empty ones could "
@@ -59,7 +63,11 @@ class Minority:
 
 
 def find(cluster: Cluster, facts: Mapping[str, Facts]) -> Minority | None:
-    """None unless the empty servers are both necessary and enough for a quorum. Servers without facts are silent."""
+    """Return the state of an ensemble whose survivors need empty servers for a quorum, or None in any other case.
+
+    The result is also None if any server is serving, if none has data, or if even the empty servers would not complete
+    a quorum. `facts` has the hosts that were reached.
+    """
     servers = cluster.with_role(Role.ZOOKEEPER)
     reached = [host for host in servers if host.name in facts]
     survivors = [host.name for host in reached if server_data(cluster, facts[host.name]).commits]

@@ -1,7 +1,9 @@
-"""The guide's chapter "Zookeeper", first half: the software, from the OS package or from a release tarball.
+"""Installs the ZooKeeper software, from an OS package or from a release tarball.
 
-Debian's `libzookeeper-java` is the server without the scripts, users and alternatives of the package `zookeeper`,
-which would bring a desktop Java. The RHEL family has no package: it gets a pinned release of Apache's.
+This is the first half of the chapter "Zookeeper" in docs/install-guide.md. A tarball in the inventory is always used.
+Otherwise, hosts with apt get `libzookeeper-java`. That is the server without the scripts, users and alternatives of the
+package `zookeeper`, which would also install a desktop Java. The RHEL family has no package, and gets the Apache
+release that is pinned here.
 """
 
 from __future__ import annotations
@@ -20,7 +22,9 @@ TITLE = "ZooKeeper software"
 
 HOME = "/opt/zookeeper"
 RELEASE_HOOK = f"{CONF}/zookeeper-env.sh"
-"""The scripts of a release read a file of this name from their `conf` folder before they do anything."""
+"""A file that mesosctl writes for a release's own scripts. They source zookeeper-env.sh in their `conf` folder
+first.
+"""
 PACKAGE = "libzookeeper-java"
 TLS_JARS = ("netty-codec", "netty-resolver", "netty-transport-native-unix-common")
 PINNED_VERSION = "3.9.7"
@@ -40,10 +44,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _link_release_hook() -> Command:
-    """Return the resource that makes the release's own zkServer.sh read `RELEASE_HOOK`.
+    """Return the resource that makes the release's own zkServer.sh read `RELEASE_HOOK`, by means of a symbolic link.
 
-    A link does not count as an edit of the unpacked files, and is removed with them. A file that the release brings is
-    left in place.
+    The link does not count as an edit of the unpacked files, and is removed with them. If the release has its own file
+    of that name, that file is kept.
     """
     link = f"{HOME}/conf/zookeeper-env.sh"
     return Command(
@@ -54,7 +58,7 @@ def _link_release_hook() -> Command:
 
 
 def release(cluster: Cluster, facts: Facts) -> Tarball | None:
-    """The tarball that a server is installed from; None if it comes from the OS package."""
+    """Return the tarball to install on a host, or None if the host gets the OS package."""
     if cluster.zookeeper.tarball:
         return cluster.zookeeper.tarball
 
@@ -63,14 +67,16 @@ def release(cluster: Cluster, facts: Facts) -> Tarball | None:
 
 
 def pinned(cluster: Cluster) -> Tarball:
-    """The release for systems without a package, unless the inventory has its own."""
+    """Return the default release for systems that have no package."""
     path = f"zookeeper-{PINNED_VERSION}/apache-zookeeper-{PINNED_VERSION}-bin.tar.gz"
     return Tarball(f"{cluster.zookeeper.mirror}/{path}", PINNED_SHA256)
 
 
 def archive_file(cluster: Cluster, tarball: Tarball) -> Path:
-    """The path of the tarball on the control machine. One with an http(s) address is downloaded before a run begins, to
-    a path with its checksum."""
+    """Return the path of a tarball on the machine that runs mesosctl.
+
+    A tarball with an http(s) URL is downloaded before a run begins, to a file that is named after its checksum.
+    """
     if tarball.is_remote:
         return cluster.state_dir / "downloads" / tarball.sha256
     return Path(tarball.location)
@@ -84,8 +90,9 @@ def class_path(cluster: Cluster, facts: Facts) -> str:
 def list_jars(cluster: Cluster, facts: Facts, *, with_tls: bool) -> list[str]:
     """Return the entries of a class path for ZooKeeper's server or client.
 
-    Debian's jar names its own dependencies, but no logging back end: Debian 12 has log4j's, later releases have
-    logback's. Nor does it name all parts of Netty that TLS needs, or, in 3.4, the logging API.
+    The manifest of Debian's jar lists its dependencies, but some must be added. One is a logging back end: Debian 12
+    has log4j, and later releases have logback. The others are the parts of Netty that TLS needs, and for ZooKeeper 3.4
+    the logging API.
     """
     if release(cluster, facts):
         return [f"{HOME}/lib/*", f"{HOME}/*"]

@@ -1,8 +1,9 @@
 """Moves a ZooKeeper server to the directories, port and user that the inventory declares.
 
-Directories, owner of the files, address and port take effect together when the server restarts in its turn. Until then
-zoo.cfg has the present ones, so that a server that starts in between, for instance after a reboot, finds its data, and
-clients find the server. `move.sh` does the move.
+A server's *place* is a dict of the settings `dataDir`, `dataLogDir`, `clientPort` and `clientPortAddress` of zoo.cfg. A
+new place and a new owner of the files take effect together, during the server's turn in a rolling restart. Until then
+zoo.cfg keeps the current place. So a server that starts in between, for instance after a reboot, finds its data, and
+clients find the server. The shell script `move.sh` does the move.
 """
 
 from __future__ import annotations
@@ -17,11 +18,13 @@ from mesosctl.resources.types import Command
 from mesosctl.templates.filters import sh
 
 DATA_ENTRIES = ("version-2/", "myid", "zookeeper_server.pid", ".mesosctl-log", ".mesosctl-rest", "before-recovery-*/")
+"""Patterns for what belongs to the server in a data directory. Anything else there belongs to somebody else."""
 LOG_ENTRIES = ("zookeeper.log", "zookeeper.log.*", "zookeeper_audit.log*", "zookeeper.out", "zookeeper-*.out")
+"""Patterns for the server's files in its directory for log messages."""
 
 
 def declared(cluster: Cluster) -> dict[str, str]:
-    """The declared place of the servers, as settings of zoo.cfg."""
+    """Return the place that the inventory declares for all servers."""
     zookeeper = cluster.zookeeper
     place = {"dataDir": zookeeper.data_dir, "clientPort": str(zookeeper.client_port)}
     if zookeeper.data_log_dir:
@@ -32,7 +35,10 @@ def declared(cluster: Cluster) -> dict[str, str]:
 
 
 def present(cluster: Cluster, facts: Facts) -> dict[str, str] | None:
-    """The present place of a host's server, in the same form; None if it has no data yet, or does not have to move."""
+    """Return the current place of a host's server if it has to move or change its owner, and otherwise None.
+
+    A server without data never has to move.
+    """
     server = facts.zookeeper
     if server.config != "read" or not has_data(server):
         return None
@@ -47,7 +53,7 @@ def present(cluster: Cluster, facts: Facts) -> dict[str, str] | None:
 
 
 def _with_log_dir(place: dict[str, str]) -> dict[str, str]:
-    """Without a directory of its own, the transaction log is in the data directory."""
+    """Return the place with `dataLogDir` filled in. By default, the transaction log is in the data directory."""
     return {"dataLogDir": place["dataDir"], **place}
 
 
@@ -56,19 +62,22 @@ def _keeps_owner(cluster: Cluster, facts: Facts) -> bool:
 
 
 def has_data(server: ZooKeeperFacts) -> bool:
-    """Whether the present server has run."""
+    """Whether the host's current server has run, and so has snapshots or a transaction log."""
     data, log = server.directory(server.data_dir), server.directory(server.log_dir)
     return data.snapshots or log.logs
 
 
 def owner(facts: Facts) -> str:
-    """The user that owns the data of the present server, "" if there are none."""
+    """Return the user who owns the current server's data, or "" if it has no data."""
     server = facts.zookeeper
     return server.directory(server.data_dir).owner.partition(":")[0] if has_data(server) else ""
 
 
 def move(cluster: Cluster, host: Host, facts: Facts) -> Command | None:
-    """The move of a host's server, done while it is stopped; None if there is nothing to do."""
+    """Return the command that moves a host's server while it is stopped, or that finishes an interrupted move.
+
+    Returns None if there is nothing to do.
+    """
     server, zookeeper = facts.zookeeper, cluster.zookeeper
     current = present(cluster, facts)
     if current is None and not server.moved:
@@ -96,7 +105,7 @@ def move(cluster: Cluster, host: Host, facts: Facts) -> Command | None:
 
 
 def _title(cluster: Cluster, facts: Facts, current: dict[str, str] | None) -> str:
-    """The title of the move, as `plan` shows it."""
+    """Return the title under which `plan` shows the move. `current` is None if only an interrupted move is finished."""
     if current is None:
         return "end of an interrupted move of ZooKeeper's data"
 
@@ -118,5 +127,6 @@ def _title(cluster: Cluster, facts: Facts, current: dict[str, str] | None) -> st
 
 @functools.cache
 def _script() -> str:
+    """Return `move.sh` without its comment lines."""
     text = importlib.resources.files(__package__).joinpath("move.sh").read_text()
     return "".join(line for line in text.splitlines(keepends=True) if not line.lstrip().startswith("#"))

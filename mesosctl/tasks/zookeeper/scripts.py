@@ -1,7 +1,9 @@
-"""The commands `zkServer.sh` and `zkCli.sh`, which the guide and ZooKeeper's own manual tell people to type.
+"""Installs the commands `zkServer.sh` and `zkCli.sh`, which the install guide and ZooKeeper's manual tell people to
+type.
 
-Debian's `libzookeeper-java` has neither. Those of a release tarball are not on the PATH, and know nothing of the
-service or of TLS. The server reads none of the files here, so changing them restarts nothing.
+mesosctl writes its own versions. Debian's `libzookeeper-java` has neither script. Those of a release tarball are not on
+the PATH, and know nothing about the service or TLS. The server reads none of these files, so changing them restarts
+nothing.
 """
 
 from __future__ import annotations
@@ -16,7 +18,7 @@ from mesosctl.templates import render
 SERVER_SCRIPT = "/usr/local/bin/zkServer.sh"
 CLIENT_SCRIPT = "/usr/local/bin/zkCli.sh"
 CLIENT_CONF = "/etc/zookeeper/cli"
-"""The client has its own settings for logging. With the server's, it would write into the server's log."""
+"""The folder with the client's logging settings. With the server's settings, it would write into the server's log."""
 CLIENT_LOGGING = (f"{CLIENT_CONF}/log4j.properties", f"{CLIENT_CONF}/logback.xml")
 
 
@@ -64,4 +66,5 @@ def remove_files(facts: Facts) -> list[FileReverted]:
 
 
 def _is_foreign(path: str, facts: Facts) -> bool:
+    """Whether the host already has a script of this name that mesosctl did not install."""
     return path.rpartition("/")[2] in facts.zookeeper.foreign_scripts

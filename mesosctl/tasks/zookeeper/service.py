@@ -1,8 +1,11 @@
-"""The service of the ensemble: ZooKeeper runs on every host with the role, and takes part in the quorum.
+"""Declares the service that runs ZooKeeper on each of its hosts, and builds the shell commands that probe a server.
 
-`member` queries the server with `srvr`: it names a mode only while the server takes part. `ready` also opens a session.
-A server that may not answer counts as a member, so that it restarts in its turn. A server whose data, port or user
-change is moved in its turn, while it is stopped.
+The probes use ZooKeeper's command `srvr`, whose reply has a mode (leader, follower …) only while the server is part of
+a quorum. The service's `member` probe prints that mode, which decides the order of a rolling restart. A server that is
+configured not to answer `srvr` still counts as a member, so that it is restarted in its turn. The `ready` probe also
+opens a client session.
+
+If a server's directories, port or user change, it is moved during its turn, while it is stopped (see `place.py`).
 """
 
 from __future__ import annotations
@@ -18,7 +21,7 @@ from mesosctl.templates.filters import sh
 TITLE = "ZooKeeper service"
 
 READY_TIMEOUT = 300
-"""Seconds until a restarted member takes part again, with room for a slow machine and a large snapshot."""
+"""Seconds to wait for a restarted server to rejoin the quorum. This allows for a slow machine and a large snapshot."""
 
 _FIND_ADDRESS = (
     "address=127.0.0.1",
@@ -26,7 +29,7 @@ _FIND_ADDRESS = (
     f"clientPortAddress=*) address=${{line#*=}} ;; esac; done <{CONF}/zoo.cfg",
     "address=${address#[} address=${address%]}",
 )
-"""Bash commands that find out where the server listens, from its own configuration."""
+"""Bash commands that set `address` and `port` to where the local server listens, according to its zoo.cfg."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -52,22 +55,23 @@ def log_file(cluster: Cluster) -> str:
 
 
 def srvr(cluster: Cluster) -> str:
-    """A sh command that prints the answer of the host's own server to `srvr`."""
+    """Return a shell command that prints the local server's reply to `srvr`."""
     return answer(cluster, "srvr")
 
 
 def answer(cluster: Cluster, word: str) -> str:
-    """A sh command that prints the answer of the host's own server to a four-letter word."""
+    """Return a shell command that prints the local server's reply to one of ZooKeeper's four-letter commands."""
     connect = f"exec 3<>/dev/tcp/$address/$port && printf {word} >&3 && cat <&3"
     script = "; ".join([f"port={cluster.zookeeper.client_port}", *_FIND_ADDRESS, connect])
     return f"timeout 5 bash -c {sh(script)} 2>/dev/null"
 
 
 def refuses_sessions(cluster: Cluster, variable: str, *, tls_unless: str = "") -> str:
-    """A sh command that succeeds if the host's server has answered `srvr`, but opens no session.
+    """Return a shell command that succeeds if the local server has answered `srvr`, but does not open a session.
 
-    `variable` holds that answer.
-    `tls_unless`: a file whose existence means that the server may not have read its zoo.cfg yet.
+    `variable` is the name of the shell variable with that answer. The session is tried only if clients have written to
+    the ensemble, and with TLS if zoo.cfg has mesosctl's keystore. TLS is not used while the file `tls_unless` exists,
+    which means that the server may not have read its zoo.cfg yet.
     """
     detect_tls = f"tls=; ! grep -qs '^ssl.keyStore.location={KEYSTORE}$' {CONF}/zoo.cfg || tls=1"
     find_server = "; ".join((f"port={cluster.zookeeper.client_port}", *_FIND_ADDRESS, detect_tls))
@@ -77,10 +81,11 @@ def refuses_sessions(cluster: Cluster, variable: str, *, tls_unless: str = "") -
 
 
 def _ready(cluster: Cluster, host: Host) -> str:
-    """A sh command that succeeds once the server works.
+    """Return a shell command that succeeds once the local server is in the quorum and opens sessions.
 
-    Of two servers neither works without the other. If a single server gets a second one, that one starts first, and has
-    to wait until the first one, which still serves alone, is restarted with the new configuration.
+    An ensemble of two is special, because neither server works without the other. When a single server gets a second
+    one, the new server starts first. It cannot serve until the old one, which still serves alone, is restarted with the
+    new configuration. So it also counts as ready while it waits and the other one serves.
     """
     refuses = refuses_sessions(cluster, "_srvr")
     ready = f"""{{ _srvr=$({srvr(cluster)}); printf '%s\\n' "$_srvr" | grep -q '^Mode: ' && ! {refuses}; }}"""

@@ -1,7 +1,10 @@
-"""Whether a ZooKeeper server serves clients: a session is opened and closed, with TLS if the server has ours.
+"""Builds shell commands that test whether a ZooKeeper server really serves clients, by opening and closing a session.
 
-A mode in the answer to `srvr` does not prove that. After a change of members, servers with ZOOKEEPER-3829 report one
-and commit nothing. The bytes are a ConnectRequest and a closeSession of ZooKeeper's protocol (zookeeper.jute).
+A mode in the reply to `srvr` does not prove that. After a change of members, servers with the bug ZOOKEEPER-3829 report
+a mode but commit nothing.
+
+The commands run on the server's host, with bash and without a ZooKeeper client. They send the raw bytes of a
+ConnectRequest and a closeSession (see zookeeper.jute), through openssl if the server has mesosctl's TLS.
 """
 
 from __future__ import annotations
@@ -12,14 +15,17 @@ from mesosctl.tasks.common.local_http import TLS_CLIENT
 from mesosctl.templates.filters import sh
 
 EMPTY_NODES = 5
-"""The nodes of an ensemble that no client has written to. It gets no session, because the safety checks would take
-the session's transactions for data."""
+"""The most znodes that an ensemble has before any client has written to it.
+
+No session is opened on such an ensemble, because the safety checks would mistake the session's transactions for data.
+"""
 _SECONDS = 15
 _TIMEOUT_MS = 10_000
 _CLOSE_SESSION = -11
 
 
 def _printf(body: bytes) -> str:
+    """Return a shell command that writes one length-prefixed packet to file descriptor 4."""
     packet = struct.pack(">i", len(body)) + body
     return "printf '" + "".join(f"\\{byte:o}" for byte in packet) + "' >&4"
 
@@ -38,14 +44,20 @@ _OPEN = (
     f"{_CLOSE} && cat <&3 >/dev/null",
     "exit 0",
 )
+"""Bash commands that connect to the server (reading on descriptor 3, writing on 4), and open and close a session."""
 
 
 def opens(place: str) -> str:
-    """A sh command that succeeds if a session opens. `place`: bash commands that set `address`, `port` and `tls`."""
+    """Return a shell command that succeeds if the server opens a session.
+
+    `locate_server` has bash commands that set the variables `address`, `port` and `tls`.
+    """
     return f"timeout {_SECONDS} bash -c {sh('; '.join((place, *_OPEN)))} 2>/dev/null"
 
 
 def is_in_use(variable: str) -> str:
-    """A sh command that succeeds if the answer to `srvr` in this variable counts nodes of clients."""
+    """Return a shell command that succeeds if clients have created znodes, judging by the `srvr` reply in
+    `variable`.
+    """
     count = f"_nodes=${{{variable}##*Node count: }}"
     return f'{{ {count}; [ "${{_nodes%%[!0-9]*}}" -gt {EMPTY_NODES} ] 2>/dev/null; }}'

@@ -1,8 +1,8 @@
 """Lets a newer ZooKeeper start on the data of a 3.4 server that never wrote a snapshot.
 
-Newer releases take a transaction log without a snapshot for damage (ZOOKEEPER-3056), and they are right unless 3.4
-wrote it. So such data get a note while 3.4 is seen to serve them. The launcher sets `snapshot.trust.empty` only while
-the note is there, and removes the note once there is a snapshot.
+Newer releases treat a transaction log without a snapshot as damaged (ZOOKEEPER-3056), which is correct unless 3.4 wrote
+it. So mesosctl puts a marker file next to such data while it sees 3.4 serving it. The script that starts the server
+sets `snapshot.trust.empty` only while the marker exists, and removes the marker once there is a snapshot.
 """
 
 from __future__ import annotations
@@ -13,14 +13,16 @@ from mesosctl.tasks.zookeeper import versions
 from mesosctl.templates.filters import sh
 
 NOTE = "version-2/.mesosctl-log-is-complete"
-"""Below the data directory. facts/zookeeper.sh and the launcher know it too."""
+"""The marker's path below the data directory. facts/zookeeper.sh and the server's start script use the same path."""
 SETTING = "snapshot.trust.empty"
 
 
 def resources(facts: Facts) -> list[Resource]:
+    """Return the command that creates the marker, if the host runs ZooKeeper 3.4 and has no snapshot."""
     server = facts.zookeeper
     if not (server.lacks_snapshot and versions.needs_no_snapshot(server.version)):
         return []
+
     path = sh(f"{server.data_dir}/{NOTE}")
     name = "permission for a newer ZooKeeper to start without a snapshot"
     return [Command(name=name, check=f"[ -e {path} ]", apply=f"touch {path}")]

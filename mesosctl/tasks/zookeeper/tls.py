@@ -1,8 +1,12 @@
-"""TLS for ZooKeeper in a secured cluster: its settings and files, and the phases that a running ensemble goes through.
+"""Sets up TLS for ZooKeeper in a secured cluster, and plans how a running ensemble switches to it or back.
 
-Servers understand each other only if they are at most one `TlsPhase` apart (Administrator's Guide, "Upgrading existing
-non-TLS cluster with no downtime"). The present phase is read from their zoo.cfg, so any control machine can continue.
-The client port accepts plain connections in every phase: libmesos has no TLS for ZooKeeper, and finds the leader there.
+The switch goes through the phases of `TlsPhase`: OFF, ACCEPTED, USED and REQUIRED, with a rolling restart for each.
+Servers can talk to each other only if they are at most one phase apart (see "Upgrading existing non-TLS cluster with no
+downtime" in the Administrator's Guide). The current phase is read from the servers' zoo.cfg, so an interrupted switch
+can be continued from any machine.
+
+The client port accepts plain connections in every phase, because libmesos finds the leading master in ZooKeeper and
+cannot use TLS for that.
 """
 
 from __future__ import annotations
@@ -32,30 +36,36 @@ _COMMON = {
     "ssl.quorum.keyStore.location": KEYSTORE,
     "ssl.quorum.trustStore.location": TRUSTSTORE,
 }
+"""The settings of zoo.cfg in every phase except OFF."""
 _SWITCHES = {
     TlsPhase.ACCEPTED: {"sslQuorum": "false", "portUnification": "true"},
     TlsPhase.USED: {"sslQuorum": "true", "portUnification": "true"},
     TlsPhase.REQUIRED: {"sslQuorum": "true", "portUnification": "false"},
 }
+"""The settings of zoo.cfg that differ between the phases."""
 _VERIFY_NAMES = "ssl.quorum.hostnameVerification"
 
 
 def settings(cluster: Cluster) -> dict[str, str]:
-    """The lines of zoo.cfg."""
+    """Return the TLS settings of zoo.cfg for the cluster's phase."""
     phase = phase_of(cluster)
     if phase is TlsPhase.OFF:
         return {}
-    # ZooKeeper looks up its peers' names by reverse DNS, which often gives others than the inventory has. Only hosts of
-    # this cluster have a certificate of its authority.
+
+    # Host name verification is off by default. ZooKeeper looks up its peers' names by reverse DNS, which often returns
+    # other names than the inventory's. It is not needed, because only this cluster's hosts have certificates from its
+    # CA.
     return {**_COMMON, _VERIFY_NAMES: cluster.zookeeper.settings.get(_VERIFY_NAMES, "false"), **_SWITCHES[phase]}
 
 
 def files(cluster: Cluster, host: Host) -> list[Resource]:
-    """A server's key and certificate, and the authorities that it trusts."""
+    """Return the keystore with a server's key and certificate, and the truststore with the CAs that it trusts."""
     if phase_of(cluster) is TlsPhase.OFF:
         return []
     if not cluster.vault or host.name not in cluster.vault.hosts:
-        return []  # the server is about to leave, or TLS to be turned off: it keeps its files until then
+        # The server is about to leave, or TLS is about to be turned off. It keeps its current files until then.
+        return []
+
     identity, user, notify = cluster.vault.hosts[host.name].identity, cluster.zookeeper.user, ("zookeeper",)
     keystore = identity.key + identity.certificate
     return [
@@ -65,12 +75,12 @@ def files(cluster: Cluster, host: Host) -> list[Resource]:
 
 
 def removed(facts: Facts) -> list[Resource]:
-    """Removes these files from a host that has them."""
+    """Return the resources that remove the keystore and the truststore, if mesosctl has installed them on the host."""
     return [FileReverted(path=path) for path in (KEYSTORE, TRUSTSTORE) if path in facts.zookeeper.records]
 
 
 def client_variables(cluster: Cluster) -> dict[str, str]:
-    """The variable that makes the bundled programs connect with TLS, once the servers accept it."""
+    """Return the environment variable that makes mesosctl's own Mesos programs use TLS, once the servers accept it."""
     return {CLIENT_VARIABLE: "true"} if is_declared(cluster) and phase_of(cluster) is not TlsPhase.OFF else {}
 
 
@@ -81,7 +91,10 @@ def is_declared(cluster: Cluster) -> bool:
 
 
 def own_settings(cluster: Cluster) -> list[str]:
-    """The names in `zookeeper.settings` by which the operator takes charge of TLS."""
+    """Return the TLS settings in `zookeeper.settings` that conflict with mesosctl's.
+
+    If there are any, the operator manages TLS, and mesosctl does not set it up.
+    """
     return [
         name
         for name, value in cluster.zookeeper.settings.items()
@@ -95,7 +108,7 @@ def is_too_old(version: str) -> bool:
 
 
 def old_version(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
-    """The version of a server, running or to be installed, that is too old for TLS; "" if none is known to be."""
+    """Return a running or declared ZooKeeper version that is too old for TLS, or "" if none is known."""
     known = [facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts]
     releases = [versions.of_tarball(cluster)]
     releases += [host.zookeeper.version or versions.declared(cluster, host) for host in known]
@@ -103,48 +116,60 @@ def old_version(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
 
 
 def phase_of(cluster: Cluster) -> TlsPhase:
-    """The phase that the servers are to be configured for."""
+    """Return the phase to configure the servers for: the one set by `with_phase`, or else the inventory's goal."""
     phase = cluster.zookeeper.tls_phase
     return _goal(cluster) if phase is None else phase
 
 
 def in_phase(cluster: Cluster, phase: TlsPhase) -> Cluster:
-    """The cluster with its servers configured for this phase."""
+    """Return the cluster with its servers to be configured for `phase`."""
     if phase is phase_of(cluster):
         return cluster
     return replace(cluster, zookeeper=replace(cluster.zookeeper, tls_phase=phase))
 
 
 def keep_current_phase(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster in the phase that its servers are in, or without TLS if one of them is too old for it."""
+    """Return the cluster with the phase that its servers are in now.
+
+    If a server is too old for TLS, `zookeeper.tls` is also turned off in the result.
+    """
     if is_declared(cluster) and old_version(cluster, facts):
         cluster = replace(cluster, zookeeper=replace(cluster.zookeeper, tls=False))
+
     servers = [
         of_host.zookeeper
         for name, of_host in facts.items()
         if of_host.zookeeper.ours or cluster.host(name).has(Role.ZOOKEEPER)
     ]
     counted = [server for server in servers if server.serves] or [server for server in servers if server.ours]
-    # After an interruption they differ by one phase, and either one suits all.
+
+    # After an interrupted switch the servers differ by one phase, and either of the two works with all of them.
     return in_phase(cluster, TlsPhase(median_low(map(configured, counted)))) if counted else cluster
 
 
 def phases(cluster: Cluster, facts: Mapping[str, Facts]) -> list[TlsPhase]:
-    """The phases that lead from that of `as_found` to the declared one. All servers restart in each."""
+    """Return the phases to go through, with a restart of all servers in each, to reach the inventory's goal.
+
+    `cluster` must have the servers' current phase, as `keep_current_phase` returns it.
+    """
     present, goal = phase_of(cluster), _goal(cluster)
     if present is goal:
         return []
+
     members = cluster.with_role(Role.ZOOKEEPER)
     servers = [facts[host.name].zookeeper for host in members if host.name in facts]
+    # A single server, or an ensemble that is completely stopped, can go to the goal in one step.
     if len(members) == 1 or (len(servers) == len(members) and not any(server.serves for server in servers)):
         return [goal]
+
+    # If an interrupted run has not brought all servers to the current phase, that phase is repeated first.
     step = 1 if goal > present else -1
     is_reached = all(configured(server) is present and not server.pending for server in servers)
     return [TlsPhase(number) for number in range(present + step if is_reached else present, goal + step, step)]
 
 
 def configured(server: ZooKeeperFacts) -> TlsPhase:
-    """The phase in a server's zoo.cfg. TLS that mesosctl did not set up does not count."""
+    """Return the phase in a server's zoo.cfg. TLS that mesosctl did not set up counts as OFF."""
     if server.settings.get("ssl.quorum.keyStore.location") != KEYSTORE or KEYSTORE not in server.records:
         return TlsPhase.OFF
     matching = (phase for phase, lines in _SWITCHES.items() if lines.items() <= server.settings.items())

@@ -1,4 +1,7 @@
-"""Which release of ZooKeeper a host will run, and what is known to be wrong with it."""
+"""Works out which ZooKeeper version a host will get, and knows which versions have defects that matter to mesosctl.
+
+The safety checks and the TLS setup use it. A version is a string such as "3.8.4", or "" if it is unknown.
+"""
 
 from __future__ import annotations
 
@@ -8,18 +11,21 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 
 PACKAGED_SINCE = {"debian": 12, "ubuntu": 23}
-"""The first release of each system whose package is not ZooKeeper 3.4."""
+"""For each operating system, the first release whose ZooKeeper package is newer than 3.4."""
 
 
 def declared(cluster: Cluster, facts: Facts) -> str:
-    """The version that the inventory installs on a host; "" unless the tarball's name or an old system tells it."""
+    """Return the version that the inventory installs on a host, or "" if that is unknown.
+
+    It is known only from the name of a declared tarball, or if the operating system is so old that it has 3.4.
+    """
     if cluster.zookeeper.tarball:
         return of_tarball(cluster)
     return "3.4" if () < numbers(facts.os_version) < (PACKAGED_SINCE.get(facts.os_id, 0),) else ""
 
 
 def of_tarball(cluster: Cluster) -> str:
-    """The version in the name of `zookeeper.tarball`, or ""."""
+    """Return the version in the file name of `zookeeper.tarball`, or "" if there is none."""
     tarball = cluster.zookeeper.tarball
     match = re.search(r"zookeeper-(3\.\d+\.\d+)", tarball.location.rpartition("/")[2]) if tarball else None
     return match[1] if match else ""
@@ -37,4 +43,5 @@ def stalls_with_new_members(version: str) -> bool:
 
 
 def numbers(version: str) -> tuple[int, ...]:
+    """Return the first three numbers in a version. The result is () for "", which sorts before every version."""
     return tuple(int(number) for number in re.findall(r"\d+", version)[:3])
