@@ -72,9 +72,9 @@ def _parse_server(text: str) -> str:
 
 def _check_mail(values: dict[str, Any], path: KeyPath, reader: SettingsReader) -> None:
     """Report a user name without a password or the reverse, and a password or CA without TLS."""
-    for given, needed in (("username", "password"), ("password", "username")):
-        if given in values and needed not in values:
-            reader.complain((*path, given), f"`{given}` needs `{needed}`", involved=((*path, needed),))
+    for present, needed in (("username", "password"), ("password", "username")):
+        if present in values and needed not in values:
+            reader.complain((*path, present), f"`{present}` needs `{needed}`", involved=((*path, needed),))
     for key in ("password", "ca"):
         if key in values and not values.get("tls", True):
             reader.complain((*path, key), f"`{key}` needs TLS", expected=f"no `tls: false`, or no `{key}`")

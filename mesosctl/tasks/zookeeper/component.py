@@ -97,8 +97,8 @@ class Ensemble:
             details = ["no leader"]
 
         if self.verdict in (EnsembleVerdict.HEALTHY, EnsembleVerdict.DEGRADED) and self.members > 1:
-            spare = f"tolerates {plural(self.to_lose, 'more failure')}"
-            details.append(spare if self.to_lose else "the next failure will cost the quorum")
+            tolerance = f"tolerates {plural(self.to_lose, 'more failure')}"
+            details.append(tolerance if self.to_lose else "the next failure will cost the quorum")
         return Description(self.verdict, details, LEVELS.get(self.verdict, "warning"), self.missing)
 
 
@@ -156,11 +156,11 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
     elif election.leaders and serving >= needed:
         verdict = EnsembleVerdict.DEGRADED if election.missing else EnsembleVerdict.HEALTHY
     else:
-        unasked = sum(status.failure is not None for status in statuses.values())
+        unreachable = sum(status.failure is not None for status in statuses.values())
         # The unreachable servers might have a quorum. But a running server would have joined it, if it could reach
         # them.
-        is_looking = any(_runs(statuses[name]) for name in election.missing) and not serving
-        may_have_quorum = unasked > 0 and serving + unasked >= needed and not is_looking
+        is_election_failing = any(_runs(statuses[name]) for name in election.missing) and not serving
+        may_have_quorum = unreachable > 0 and serving + unreachable >= needed and not is_election_failing
         verdict = EnsembleVerdict.UNKNOWN if may_have_quorum else EnsembleVerdict.NO_QUORUM
 
     return Ensemble(

@@ -52,8 +52,10 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
         return ZooKeeperIds(retired=tuple(sorted(used - {host.zookeeper_id for host in cluster.hosts})))
 
     # A server's own `myid` has priority over zoo.cfg, and zoo.cfg over the records.
-    own = _read_own_ids(cluster, facts, [*configured, *recorded])
-    known = ZooKeeperIds(servers=_pick_first_claims(cluster, [*own, *configured, *recorded]), retired=tuple(used))
+    own_claims = _read_own_ids(cluster, facts, [*configured, *recorded])
+    known = ZooKeeperIds(
+        servers=_pick_first_claims(cluster, [*own_claims, *configured, *recorded]), retired=tuple(used)
+    )
     members = learned.apply_to(cluster, replace(cluster.origins.learned, zookeeper=known)).with_role(Role.ZOOKEEPER)
     servers = {host.zookeeper_id or 0: host.address for host in members}
 

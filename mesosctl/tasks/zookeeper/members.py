@@ -45,25 +45,25 @@ def changes(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[MemberChange,
     can then start together.
     """
     goal = {host.zookeeper_id or 0: host.name for host in cluster.with_role(Role.ZOOKEEPER)}
-    present = _present(cluster, facts)
-    if not goal or not present:
+    current_ensembles = _present(cluster, facts)
+    if not goal or not current_ensembles:
         return ()
 
     # After an interrupted change, servers may be in different ensembles. Start from the older one, which differs more
     # from the declared ensemble.
-    peers = max(present, key=lambda ensemble: (len(ensemble.keys() ^ goal.keys()), sorted(ensemble)))
+    peers = max(current_ensembles, key=lambda ensemble: (len(ensemble.keys() ^ goal.keys()), sorted(ensemble)))
     names = {bracketed(alias): host.name for host in cluster.hosts for alias in (host.entry, host.address)}
     servers = {number: goal.get(number) or names.get(address, address) for number, address in peers.items()}
 
     steps = []
-    for turn in _turns(servers, goal, reached=facts.keys()):
+    for step_ids in _turns(servers, goal, reached=facts.keys()):
         before = with_members(cluster, servers)
-        joins = turn[0] in goal
+        joins = step_ids[0] in goal
         if joins:
-            hosts = goal[turn[0]]
-            servers[turn[0]] = hosts
+            hosts = goal[step_ids[0]]
+            servers[step_ids[0]] = hosts
         else:
-            hosts = ", ".join(servers.pop(number) for number in turn)
+            hosts = ", ".join(servers.pop(number) for number in step_ids)
         steps.append(MemberChange(before=before, after=with_members(cluster, servers), host=hosts, joins=joins))
     return tuple(steps)
 
@@ -75,11 +75,11 @@ def _turns(servers: Mapping[int, str], goal: Mapping[int, str], reached: Collect
     hosts that answered.
     """
     leaving = sorted(servers.keys() - goal.keys(), reverse=True)
-    silent = [number for number in leaving if servers[number] not in reached]
-    turns = [silent] if silent else []
-    turns += [[number] for number in sorted(goal.keys() - servers.keys())]
-    turns += [[number] for number in leaving if number not in silent]
-    return turns
+    unreachable = [number for number in leaving if servers[number] not in reached]
+    steps = [unreachable] if unreachable else []
+    steps += [[number] for number in sorted(goal.keys() - servers.keys())]
+    steps += [[number] for number in leaving if number not in unreachable]
+    return steps
 
 
 def _present(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, str]]:
@@ -127,10 +127,10 @@ def majorities_meet(old: set[int], new: set[int]) -> bool:
     gives the fewest common servers in an old and in a new majority. The two must overlap if these numbers add up to
     more than there are common servers.
     """
-    stay = len(old & new)
-    fewest_old = len(old) // 2 + 1 - (len(old) - stay)
-    fewest_new = len(new) // 2 + 1 - (len(new) - stay)
-    return fewest_old > 0 and fewest_new > 0 and fewest_old + fewest_new > stay
+    common = len(old & new)
+    fewest_old = len(old) // 2 + 1 - (len(old) - common)
+    fewest_new = len(new) // 2 + 1 - (len(new) - common)
+    return fewest_old > 0 and fewest_new > 0 and fewest_old + fewest_new > common
 
 
 def unread(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[set[int]]:
@@ -199,17 +199,16 @@ def emptied(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, list[str]
     counts as emptied only if an agent has registered, which proves that ZooKeeper had data. It does not count while the
     server is serving, because the data is then in its memory.
     """
-    was_used = any(of_host.mesos.agent and of_host.mesos.agent.started for of_host in facts.values())
+    was_used = any(agent_facts.mesos.agent and agent_facts.mesos.agent.started for agent_facts in facts.values())
     hosts_by_directory: dict[str, list[str]] = {}
     for host in cluster.with_role(Role.ZOOKEEPER):
         host_facts = facts.get(host.name)
         if not host_facts or not host_facts.zookeeper.started:
             continue
+
         data = server_data(cluster, host_facts)
-        if not data.holds_data or (
-            was_used and not data.commits and not data.unread and not host_facts.zookeeper.serves
-        ):
-            hosts_by_directory.setdefault(host_facts.zookeeper.data_dir or cluster.zookeeper.data_dir, []).append(
-                host.name
-            )
+        has_no_commits = not data.commits and not data.unread and not host_facts.zookeeper.serves
+        if not data.holds_data or (was_used and has_no_commits):
+            directory = host_facts.zookeeper.data_dir or cluster.zookeeper.data_dir
+            hosts_by_directory.setdefault(directory, []).append(host.name)
     return hosts_by_directory

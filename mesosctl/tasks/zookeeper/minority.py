@@ -75,13 +75,14 @@ def find(cluster: Cluster, facts: Mapping[str, Facts]) -> Minority | None:
         return None
 
     # A server that the survivors do not know is about to join, and has lost nothing.
-    known = {number for name in survivors for number in facts[name].zookeeper.peers}
+    known_ids = {number for name in survivors for number in facts[name].zookeeper.peers}
     wiped = {name for names in emptied(cluster, facts).values() for name in names}
-    empty = [
-        host.name
-        for host in reached
-        if host.zookeeper_id in known and (host.name in wiped or not is_set_up(cluster, facts[host.name]))
-    ]
+    empty: list[str] = []
+    for host in reached:
+        if host.zookeeper_id not in known_ids:
+            continue
+        if host.name in wiped or not is_set_up(cluster, facts[host.name]):
+            empty.append(host.name)
 
     quorum = majority(len(servers))
     if not len(survivors) < quorum <= len(survivors) + len(empty):

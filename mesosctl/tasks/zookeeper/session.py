@@ -47,12 +47,12 @@ _OPEN = (
 """Bash commands that connect to the server (reading on descriptor 3, writing on 4), and open and close a session."""
 
 
-def opens(place: str) -> str:
+def opens(locate_server: str) -> str:
     """Return a shell command that succeeds if the server opens a session.
 
     `locate_server` has bash commands that set the variables `address`, `port` and `tls`.
     """
-    return f"timeout {_SECONDS} bash -c {sh('; '.join((place, *_OPEN)))} 2>/dev/null"
+    return f"timeout {_SECONDS} bash -c {sh('; '.join((locate_server, *_OPEN)))} 2>/dev/null"
 
 
 def is_in_use(variable: str) -> str:

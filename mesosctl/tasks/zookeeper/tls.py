@@ -86,8 +86,8 @@ def client_variables(cluster: Cluster) -> dict[str, str]:
 
 def is_declared(cluster: Cluster) -> bool:
     """Whether the inventory asks mesosctl to set up TLS."""
-    wanted = cluster.secure and cluster.zookeeper.tls and cluster.with_role(Role.ZOOKEEPER)
-    return bool(wanted) and not own_settings(cluster)
+    is_requested = cluster.secure and cluster.zookeeper.tls and cluster.with_role(Role.ZOOKEEPER)
+    return bool(is_requested) and not own_settings(cluster)
 
 
 def own_settings(cluster: Cluster) -> list[str]:
@@ -109,9 +109,9 @@ def is_too_old(version: str) -> bool:
 
 def old_version(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     """Return a running or declared ZooKeeper version that is too old for TLS, or "" if none is known."""
-    known = [facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts]
+    server_facts = [facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts]
     releases = [versions.of_tarball(cluster)]
-    releases += [host.zookeeper.version or versions.declared(cluster, host) for host in known]
+    releases += [host.zookeeper.version or versions.declared(cluster, host) for host in server_facts]
     return next(filter(is_too_old, releases), "")
 
 
@@ -137,9 +137,9 @@ def keep_current_phase(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
         cluster = replace(cluster, zookeeper=replace(cluster.zookeeper, tls=False))
 
     servers = [
-        of_host.zookeeper
-        for name, of_host in facts.items()
-        if of_host.zookeeper.ours or cluster.host(name).has(Role.ZOOKEEPER)
+        host_facts.zookeeper
+        for name, host_facts in facts.items()
+        if host_facts.zookeeper.ours or cluster.host(name).has(Role.ZOOKEEPER)
     ]
     counted = [server for server in servers if server.serves] or [server for server in servers if server.ours]
 
@@ -152,8 +152,8 @@ def phases(cluster: Cluster, facts: Mapping[str, Facts]) -> list[TlsPhase]:
 
     `cluster` must have the servers' current phase, as `keep_current_phase` returns it.
     """
-    present, goal = phase_of(cluster), _goal(cluster)
-    if present is goal:
+    current, goal = phase_of(cluster), _goal(cluster)
+    if current is goal:
         return []
 
     members = cluster.with_role(Role.ZOOKEEPER)
@@ -163,9 +163,9 @@ def phases(cluster: Cluster, facts: Mapping[str, Facts]) -> list[TlsPhase]:
         return [goal]
 
     # If an interrupted run has not brought all servers to the current phase, that phase is repeated first.
-    step = 1 if goal > present else -1
-    is_reached = all(configured(server) is present and not server.pending for server in servers)
-    return [TlsPhase(number) for number in range(present + step if is_reached else present, goal + step, step)]
+    step = 1 if goal > current else -1
+    is_current_complete = all(configured(server) is current and not server.pending for server in servers)
+    return [TlsPhase(number) for number in range(current + step if is_current_complete else current, goal + step, step)]
 
 
 def configured(server: ZooKeeperFacts) -> TlsPhase:
