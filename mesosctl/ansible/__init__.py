@@ -1,15 +1,16 @@
-"""Support for the Ansible roles: actions that apply components, and an inventory for Ansible.
+"""The Python behind mesosctl's Ansible roles: their action plugins, and a dynamic inventory for Ansible.
 
-The roles say which components a host gets and in which order. The components, their templates and their checks are
-those of `mesosctl bootstrap`, over Ansible's own connections. A host therefore ends up the same either way, and
-neither finds anything to change after the other.
+A *component* is a part of the stack that mesosctl manages, such as ZooKeeper or the proxy settings. The roles only say
+which components a host gets, and in which order. The components, their templates and their checks are those of
+`mesosctl bootstrap`, run over Ansible's own connections. A host therefore ends up the same either way, and neither
+tool finds anything to change after the other.
 
-The course of a playbook:
+A playbook runs like this:
 
-1. Its first task, whichever that is, takes the cluster through the runner's survey, complete and check (`gate`).
-   `playbook` reads Ansible's inventory for that, and `transport` reaches all hosts from the one task.
-2. Ansible starts a process for each task and host. They find the gate's verdict in the `memory` of the run.
-3. Each task applies its components to its host (`action`, `components`). Services restart in `turns`.
+1. Its first task, whichever that is, gathers the facts of all hosts and runs the safety checks of `bootstrap`
+   (`gate.py`). For that, `playbook.py` reads Ansible's inventory, and `transport.py` reaches all hosts from one task.
+2. Ansible starts a new process for each task and host. These find the result of the checks in `memory.py`'s files.
+3. Each task applies its components to its host (`action.py`, `components.py`). `turns.py` orders the restarts.
 
-Only `internals` uses private parts of Ansible. `versions` has the newest release with which they were tested.
+Only `internals.py` uses private parts of Ansible. `versions.py` has the newest release with which they were tested.
 """

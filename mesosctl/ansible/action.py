@@ -1,20 +1,23 @@
-"""The Ansible action `mesosctl_chapters`: applies components to a host over Ansible's connection.
+"""The Ansible action `mesosctl_chapters`, which applies components to a host over Ansible's connection.
+
+A component is a part of the stack that mesosctl manages. The argument `chapters` lists components, despite its name.
 
     - mesosctl_chapters:
         chapters: [java, zookeeper_package, zookeeper]     # the components, in this order
-        inventory: inventory.yaml                          # of mesosctl, on the control machine; "": see below
+        inventory: inventory.yaml                          # mesosctl's inventory, on the control machine
         step_timeout: 900                                  # seconds for one package or service
 
-Without an inventory the settings are those of the variable `mesosctl_cluster` (`mesosctl.ansible.variables`).
+If `inventory` is empty, the settings come from the variable `mesosctl_cluster` (see `mesosctl.ansible.variables`).
 
-It knows check mode and diffs, needs nothing on the host but sh, and takes two round trips. The first such task of a
-playbook also takes the cluster through the gate. For services that restart in an order
-(`roles/common/tasks/service.yml`) it also takes
+The action supports check mode and diffs, needs nothing on the host but sh, and takes two round trips. The first such
+task of a playbook also runs the safety checks for the whole cluster (see `mesosctl.ansible.gate`).
 
-        look: true                  # change nothing, and note what `mesosctl_turns` needs
+For services whose hosts restart one after another (`roles/common/tasks/service.yml`), it also accepts:
+
+        look: true                  # change nothing, and record the state that `mesosctl_turns` orders restarts by
         shared: false               # see mesosctl.ansible.components.Part, also for `start`, `wait`, `request_restart`
 
-With `lost_roles: true` instead of `chapters` it removes the services of roles that the host does not have.
+With `lost_roles: true` instead of `chapters`, it removes the services of the roles that the host no longer has.
 """
 
 from __future__ import annotations
@@ -47,13 +50,20 @@ ARGUMENTS = {
     "request_restart": {"type": "bool", "default": False},
 }
 BEFORE_TURNS = frozenset({"proxy", "docker", "zookeeper", "mesos", "marathon", "balancers"})
-"""A component from the first task of each role whose hosts then restart a service in turns."""
+"""One component from the first task of each role that later restarts a service host by host.
+
+They let the action refuse an unsuitable strategy before such a role has changed anything.
+"""
 
 
 class ActionModule(ActionBase):  # type: ignore[misc]
     """The action plugin, under the name that Ansible expects."""
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Apply the task's components to its host, and return the changed resources as Ansible's result.
+
+        With `look`, only store the host's state for `mesosctl_turns`, and report no change.
+        """
         result: dict[str, Any] = super().run(tmp, task_vars)
         _, arguments = self.validate_argument_spec(ARGUMENTS, required_one_of=[["chapters", "lost_roles"]])
         task_vars = task_vars or {}
@@ -77,6 +87,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         return result
 
     def _require_lockstep(self, arguments: Mapping[str, Any], task_vars: Mapping[str, Any]) -> None:
+        """Raise RefusedError if restarts must follow an order, but the play's strategy lets hosts run independently."""
         strategy = internals.get_strategy(self)
         has_turns = arguments["look"] or arguments["request_restart"] or BEFORE_TURNS & set(arguments["chapters"])
         if has_turns and strategy.endswith(("free", "host_pinned")) and len(task_vars["ansible_play_batch"]) > 1:
@@ -86,6 +97,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             )
 
     def _apply(self, playbook: Playbook, arguments: Mapping[str, Any], task_vars: Mapping[str, Any]) -> Done:
+        """Apply the requested components to the task's host, or remove the services of the roles that it has lost."""
         name, request = task_vars["inventory_hostname"], self._request(arguments)
         connection = BorrowedConnection(self)
         components = HostComponents(
@@ -100,6 +112,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         return components.remove_lost_roles(request) if arguments["lost_roles"] else components.apply(request)
 
     def _request(self, arguments: Mapping[str, Any]) -> Request:
+        """Translate the task's arguments, its check mode and its diff mode into a `Request`."""
         only_looks = arguments["look"]
         writes = not (internals.is_check_mode(self) or only_looks)
         return Request(
@@ -116,7 +129,11 @@ class ActionModule(ActionBase):  # type: ignore[misc]
 
 
 def _outside(components: HostComponents, request: Request, playbook: Playbook, task_vars: Mapping[str, Any]) -> Done:
-    """For a host that is not in the cluster."""
+    """Handle a task on a host that is not a member of the cluster.
+
+    A former member can have the cluster's firewall rules cleaned up. Any host can get the components of `FOR_ANY_HOST`.
+    Other components are skipped with a warning.
+    """
     name, gate = task_vars["inventory_hostname"], playbook.gate
 
     if set(request.components) <= {"firewall_cleanup"}:
@@ -132,7 +149,8 @@ def _outside(components: HostComponents, request: Request, playbook: Playbook, t
         return Done()
 
     if any(map(playbook.is_member, task_vars["ansible_play_hosts_all"])):
-        gate.admission()  # a refusal ends the play for all its hosts
+        # If the safety checks refuse, the play must end for all its hosts, including this one.
+        gate.admission()
     cluster = playbook.cluster(outsider=name)
     if not cluster.has_host(components.name):
         fix = "use the same host names, or set mesosctl_host.name for each"
@@ -141,7 +159,7 @@ def _outside(components: HostComponents, request: Request, playbook: Playbook, t
 
 
 def _diff(result: Result) -> str:
-    """What Ansible prints for a change with `--diff`; it adds no line breaks."""
+    """Return the text that Ansible prints for a change with `--diff`. It ends with a newline, as Ansible adds none."""
     if result.diff.startswith("--- "):
         return f"{result.diff}\n"
     return f"{_told(replace(result, message=result.diff or result.message))}\n"

@@ -1,7 +1,8 @@
-"""Lets agents leave the credential that they shared only after playbooks have updated all masters.
+"""Delays the switch of Mesos agents to their own credentials until playbooks have updated all masters.
 
-A playbook may leave out the masters, so the control machine keeps a mark for each master that accepts the
-agents' own credentials.
+In clusters that an earlier release of mesosctl set up, all agents share one credential. Now each agent gets its own,
+but a master that has not been updated would reject it. A playbook may leave out some masters, so the control machine
+keeps a marker file for each master that accepts the agents' own credentials.
 """
 
 from __future__ import annotations
@@ -15,7 +16,10 @@ from mesosctl.tasks.earlier_releases import shared_login
 
 
 def as_found(cluster: Cluster, host: Host, facts: Facts) -> Cluster:
-    """The cluster in which the host's agent keeps the shared credential if a master may know no other."""
+    """Return the cluster, changed so that this host's agent keeps the shared credential if it still has to.
+
+    It has to if it uses that credential now, and a master has no marker file yet.
+    """
     if facts.mesos.logins.uses_shared and not all(
         _mark(cluster, master).exists() for master in cluster.with_role(Role.MASTER)
     ):
@@ -24,7 +28,10 @@ def as_found(cluster: Cluster, host: Host, facts: Facts) -> Cluster:
 
 
 def note_master(cluster: Cluster, host: Host, facts: Facts) -> None:
-    """Record that a master's service is up to date. Only a cluster with the shared credential needs that."""
+    """Create a master's marker file if it is set up for the agents' own credentials.
+
+    Only a master that still accepts the shared credential needs the marker.
+    """
     if facts.mesos.logins.accepts_shared and shared_login.knows_logins(facts):
         _mark(cluster, host).touch(mode=0o600)
 

@@ -1,7 +1,11 @@
-"""Refuses the changes that `bootstrap` makes between its stages (`operations.hooks`), and the roles cannot.
+"""Refuses changes that `mesosctl bootstrap` can make safely, but the Ansible roles cannot.
 
-ZooKeeper's TLS is not among them: a playbook takes it one phase further. Also refuses to undo a forced removal,
-which commands cannot write into Ansible's variables.
+Some changes need restarts in a special order, which `bootstrap` makes between its stages (`operations.hooks`): changing
+several ZooKeeper servers, and changing Marathon's principal on Apache Mesos. Turning on ZooKeeper's TLS is not refused,
+because each playbook run advances it by one phase.
+
+The module also refuses to unblock a host that was removed by force. mesosctl's commands record such a host under
+`lost_hosts`, but they cannot write that into Ansible's variables.
 """
 
 from __future__ import annotations
@@ -28,19 +32,25 @@ _WITH_BOOTSTRAP = (
 
 
 def refusals(context: ClusterReader, survey: SurveyedRun) -> Iterator[Problem]:
+    """Yield a refusal for each pending change that a playbook must not make."""
     yield from _several_members(survey)
     yield from _other_principal(context)
     yield from _forgotten_lost_hosts(survey)
 
 
 def _several_members(survey: SurveyedRun) -> Iterator[Problem]:
-    """The runner has judged only the first of several changes, but the roles would make them all at once."""
+    """Yield a refusal if several members of the ZooKeeper ensemble would change.
+
+    The usual safety checks have looked only at the first change, since `bootstrap` makes them one by one. The roles
+    would make them all at once.
+    """
     if survey.changes_members:
         for problem in zookeeper_members.refusals(survey.cluster, survey.ensembles):
             yield replace(problem, fix=f"{_WITH_BOOTSTRAP}. Or change one server in each run")
 
 
 def _other_principal(context: ClusterReader) -> Iterator[Problem]:
+    """Yield a refusal if Marathon's principal would change while masters run that do not support such a change."""
     cluster, facts = context.cluster, context.facts
     marathons = tuple(host.name for host in context.limit.hosts if host.has(Role.MARATHON))
     is_running = any(MASTER in host_facts.running for host_facts in facts.values())
@@ -53,9 +63,11 @@ def _other_principal(context: ClusterReader) -> Iterator[Problem]:
 
 
 def _forgotten_lost_hosts(survey: SurveyedRun) -> Iterator[Problem]:
+    """Yield a refusal if the cluster blocks lost hosts that Ansible's variables do not list."""
     cluster = survey.cluster
     if cluster.path.name != variables.SETTINGS:
-        return  # the playbook reads the file that the commands edit
+        # The playbook reads mesosctl's inventory file, which the commands keep up to date.
+        return
 
     blocked = {address for facts in survey.facts.values() for address in facts.record.lost_hosts}
     if forgotten := sorted(blocked - set(cluster.lost_hosts)):

@@ -1,4 +1,12 @@
-"""Applies components on one host over an existing connection, once the playbook has passed the gate."""
+"""Applies components to one host, over the connection of an Ansible task.
+
+A *component* is a part of the stack, such as ZooKeeper. It computes *resources*: the files, packages and services that
+a host must have. Before the first task of a playbook writes anything, the `Gate` gathers the facts of all hosts (the
+*survey*) and runs the safety checks. Its result, the `Admission`, is shared by all tasks through `gate.memory`.
+
+The *record* is what the servers (the hosts of ZooKeeper, masters and Marathon) store about their cluster. It has
+numbered revisions, and the control machine caches a copy.
+"""
 
 from __future__ import annotations
 
@@ -43,12 +51,12 @@ from mesosctl.tasks.zookeeper import tls
 from mesosctl.templates.filters import sh
 
 LOCK_SECONDS = 1800
-"""How long a host's lock lasts if its run disappears."""
+"""How long the lock on a host lasts if the playbook dies without releasing it."""
 FOR_ANY_HOST = frozenset({*tasks.stage("prepare").components, "socat"})
-"""The components that a host outside the cluster can have. They give nobody access, and make it no member."""
+"""The components that a host outside the cluster may get. They give nobody access, and do not make it a member."""
 
 Put = Callable[[Path, str], None]
-"""Copies a file to a path of the host, which is root's there."""
+"""A function that copies a local file to a path on the host, where root will own it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -65,15 +73,18 @@ class Part:
     """Selects which of the components' resources are applied, and how their services start."""
 
     shared: bool | None = None
-    """True: only restarts of services that belong to something else (Docker). False: all others. None: everything."""
+    """True selects only the restarts of services that are not the cluster's own (Docker), False the rest, None all."""
     start: bool = False
-    """Start services that bootstrap only enables."""
+    """Whether to start the services that `bootstrap` only enables."""
     wait: bool = True
-    """Return once the services are ready. Off for members of a quorum that start together: each needs the others."""
+    """Whether to wait until the services are ready. False for quorum members that start together and need each
+    other.
+    """
     requests_restart: bool = False
-    """Only note on the host that the services have to restart, as a changed file does."""
+    """Whether to apply nothing, and only mark the services on the host as needing a restart, as a changed file does."""
 
     def of(self, resources: Sequence[Resource]) -> list[Resource]:
+        """Return the selected resources, with their services adjusted to this part's options."""
         chosen = [item for item in resources if self.shared is None or is_shared(item) is self.shared]
         if self.requests_restart:
             return [_restart_request(item.name) for item in chosen if isinstance(item, Service)]
@@ -85,13 +96,14 @@ class Part:
 
 
 def _restart_request(service: str) -> Command:
+    """Return a resource that does nothing but mark a service as needing a restart."""
     is_noted = f"[ -e {sh(f'{STATE_DIR}/dirty/{service}')} ]"
     return Command(name=f"request to restart {service}", check=is_noted, apply="true", notify=(service,))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Request:
-    """What a task asks for."""
+    """The components that an Ansible task wants applied, and how."""
 
     components: Sequence[str]
     mode: Mode
@@ -105,12 +117,15 @@ class HostComponents:
 
     gate: Gate
     name: str
-    """In the cluster."""
+    """The host's name in the cluster, which may differ from its name in Ansible."""
     execute: Execute
     put: Put
 
     def apply(self, request: Request) -> Done:
-        """Apply components to a host of the cluster."""
+        """Apply components to a host of the cluster, together with the record's next revision if that is due.
+
+        If another run has changed the record since the survey, the safety checks are repeated first.
+        """
         admission, facts = self._judged()
         host = admission.cluster.host(self.name)
         has_record = record.configures(request.components) and self._gets_record(admission, host)
@@ -152,11 +167,14 @@ class HostComponents:
         return self._run(request, cluster, facts, declared)
 
     def apply_outside(self, request: Request, cluster: Cluster) -> Done:
-        """Apply components of `FOR_ANY_HOST` to a host that is in this `cluster` only for the occasion."""
+        """Apply components of `FOR_ANY_HOST` to a host that is not a member, after the safety checks that concern it.
+
+        `cluster` lists the host without any role, only so that its resources can be computed.
+        """
         host = cluster.host(self.name)
         facts = gather(cluster, host, self.execute)
 
-        # It gets no certificates, so it does not matter which it has.
+        # This host gets no certificates, so it does not matter which it already has.
         accepted = Accepted(self.gate.accepted, waived=(authority.CLUSTER_SECURED,))
         checks = safety_checks.protecting({(name, Effect.INSTALL) for name in request.components if name != "socat"})
         survey = SurveyedRun(cluster=cluster, hosts=[host], facts={host.name: facts})
@@ -169,7 +187,11 @@ class HostComponents:
         return self._run(request, cluster, facts, _resources(request.components, cluster, host.name, facts))
 
     def _try_proxy(self, survey: SurveyedRun) -> bool:
-        """Only one host tries: each attempt with a wrong password brings the account closer to being locked."""
+        """Test the proxy from this host, and raise MesosctlError if it is refused. Return True, for `RunMemory.once`.
+
+        Only one host makes the test, because each attempt with a wrong password brings the account closer to being
+        locked.
+        """
         context = self.gate.context(survey.cluster, survey.hosts)
         context.survey.facts.update(survey.facts)
         with advice_for_ansible():
@@ -178,7 +200,11 @@ class HostComponents:
         return True
 
     def _judged(self) -> tuple[Admission, Facts]:
-        """The gate's verdict, and the host's present facts: earlier tasks may have changed them since the survey."""
+        """Return the admission and the host's current facts. Earlier tasks may have changed the host since the survey.
+
+        The safety checks are repeated if the host did not answer the survey, or if another run has changed the cluster
+        since.
+        """
         admission = self.gate.admission()
         facts = gather(admission.cluster, admission.cluster.host(self.name), self.execute)
 
@@ -190,7 +216,11 @@ class HostComponents:
         return admission, replace(facts, packages=admission.packages[self.name])
 
     def _for_components(self, admission: Admission, names: Sequence[str], host: Host) -> Cluster:
-        """The cluster with the keys and the software that these components take."""
+        """Return the cluster, completed with the keys and the software that the components in `names` need.
+
+        The result is computed once and shared between hosts. ZooKeeper's TLS moves to its next phase only after a task
+        has begun to configure a ZooKeeper server.
+        """
         memory = self.gate.memory.within(admission.id)
         if "zookeeper" in names and host.has(Role.ZOOKEEPER):
             memory.put("ZooKeeper is configured", True)
@@ -205,13 +235,21 @@ class HostComponents:
         return memory.once(f"cluster for {list(names)} {with_next_phase}", complete)
 
     def _gets_record(self, admission: Admission, host: Host) -> bool:
-        """Only a server begins the record. Otherwise it could be lost with this machine, and the cluster's id too."""
+        """Return whether the host may be given the record, and note it if the host is a server.
+
+        A server must get the record first. Otherwise the record, and the cluster's id with it, could be lost together
+        with the control machine.
+        """
         if host.roles & SERVERS:
             self.gate.memory.put("a server has the record", True)
         surveyed = admission.cluster.record
         return bool((surveyed and surveyed.revision) or self.gate.memory.get("a server has the record"))
 
     def _host_keys(self, admission: Admission) -> Mapping[str, str]:
+        """Return the SSH host keys of the reachable hosts whose keys mesosctl does not know, read once for all
+        tasks.
+        """
+
         def read() -> Mapping[str, str]:
             unknown = [host for host in admission.cluster.hosts if not host.host_keys]
             reached = [host for host in unknown if host.name in admission.packages]
@@ -220,7 +258,11 @@ class HostComponents:
         return self.gate.memory.within(admission.id).once("host keys", read)
 
     def _may_start(self, admission: Admission, host: Host, facts: Facts) -> bool:
-        """Whether the masters would let the agent register. Those that the playbook leaves out may not know it."""
+        """Return whether the host's agent may be started, and warn if not.
+
+        It may not if a master that the playbook has left out has no credential for it yet, and so would not let it
+        register.
+        """
         cluster, memory = admission.cluster, self.gate.memory.within(admission.id)
         if may_run(facts, AGENT) or not (host.has(Role.AGENT) and logins.agents_have_own(cluster)):
             return True
@@ -237,13 +279,18 @@ class HostComponents:
         return not refusing
 
     def _note_progress(self, request: Request, admission: Admission, host: Host, facts: Facts) -> None:
-        """Note what the tasks of the agents have to know about a master."""
+        """Record that a master has been updated, which the later tasks for the agents need to know."""
         if "mesos" in request.components and host.has(Role.MASTER):
             self.gate.memory.within(admission.id).put(f"logins of {host.name}", True)
         if request.mode.write and "mesos_master_service" in request.components:
             agent_logins.note_master(admission.cluster, host, facts)
 
     def _run(self, request: Request, cluster: Cluster, facts: Facts, declared: Sequence[Resource]) -> Done:
+        """Run the shell program that applies the declared resources on the host, and return its results.
+
+        Unless it is a dry run, this uploads missing archives first, locks the host meanwhile, and writes to the audit
+        log.
+        """
         resources, write = request.part.of(declared), request.mode.write
         program = HostProgram(
             self.name,
@@ -257,7 +304,8 @@ class HostComponents:
 
         try:
             if write:
-                lock.refuse_if_locked(cluster)  # its locks on the hosts would be taken over
+                # If a command of mesosctl is running on this machine, we would take over its locks on the hosts.
+                lock.refuse_if_locked(cluster)
                 for archive in upload.missing(resources, facts):
                     self.put(archive.source, upload.path_of(archive))
             reader = program.run(self.execute)
@@ -274,7 +322,10 @@ class HostComponents:
         return Done(results=results, member=rolling.member(reader))
 
     def _audit(self, cluster: Cluster, changed: Sequence[str], failure: str = "") -> None:
-        """Of the parts that changed nothing, only the first one of the playbook is entered in the audit log."""
+        """Write this task's changes or failure to the audit log.
+
+        A task that changed nothing is logged only if it is the playbook's first entry.
+        """
         with _alone(cluster):
             if changed or failure or not self.gate.memory.get("audited"):
                 audit.part(cluster, self.gate.run_id, self.name, Mask(cluster), changed, failure)
@@ -282,17 +333,21 @@ class HostComponents:
 
 
 def _resources(names: Sequence[str], cluster: Cluster, host: str, facts: Facts) -> list[Resource]:
+    """Return the resources of the named components for a host, in order."""
     return [item for name in names for item in tasks.module_of(name).resources(cluster, cluster.host(host), facts)]
 
 
 def _is_overtaken(admission: Admission, facts: Facts) -> bool:
-    """Whether another run has changed the cluster since the survey."""
+    """Return whether a host's copy of the record shows that another run has changed the cluster since the survey."""
     stored, surveyed, planned = facts.record.copy, admission.cluster.record, admission.next_record
     return bool(stored and surveyed and stored.revision > surveyed.revision and stored != planned)
 
 
 def _keep_record(admission: Admission) -> bool:
-    """Cache the next revision before a server gets it. False if another one was cached since the survey."""
+    """Cache the record's next revision on this machine, before a server gets it.
+
+    Return False, and cache nothing, if another run has cached a different revision since the survey.
+    """
     cluster, planned = admission.cluster, admission.next_record
     with _alone(cluster):
         is_overtaken = read_cached(ClusterState(cluster.state_dir)) not in (admission.cached_record, planned)
@@ -302,7 +357,10 @@ def _keep_record(admission: Admission) -> bool:
 
 
 def _with_tls_phase(cluster: Cluster, facts: Mapping[str, Facts], *, with_next_phase: bool) -> Cluster:
-    """A playbook restarts ZooKeeper once, so it takes a running ensemble only one phase towards its TLS."""
+    """Return the cluster with ZooKeeper's TLS in its current phase, or in the next one if `with_next_phase`.
+
+    Each phase needs a restart of the ensemble. A playbook restarts it once, so it advances by one phase at most.
+    """
     cluster = tls.keep_current_phase(cluster, facts)
     phases = tls.phases(cluster, facts) if with_next_phase else []
     return tls.in_phase(cluster, phases[0]) if phases else cluster
@@ -310,7 +368,7 @@ def _with_tls_phase(cluster: Cluster, facts: Mapping[str, Facts], *, with_next_p
 
 @contextmanager
 def _alone(cluster: Cluster, writes: bool = True) -> Iterator[None]:
-    """Let one process at a time write to the cluster's state folder."""
+    """Let only one process at a time write to the cluster's state folder. Does nothing unless `writes` is set."""
     if not writes:
         yield
         return

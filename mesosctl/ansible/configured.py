@@ -1,4 +1,7 @@
-"""The options of a login that come from ansible.cfg, the environment, the command line and the play's keywords."""
+"""Reads Ansible's SSH options from ansible.cfg, the environment, the command line and the play's keywords.
+
+These apply to a host unless one of its variables, such as `ansible_user`, overrides them. `logins.py` combines the two.
+"""
 
 from __future__ import annotations
 
@@ -8,11 +11,11 @@ from mesosctl.ansible import internals
 from mesosctl.ansible.logins import ARGUMENTS
 
 ASKED = "asked for"
-"""Stands for a password that the command line asks for or reads from a file."""
+"""A placeholder for a password that Ansible prompts for, or reads from a file given on the command line."""
 
 
 def login_options(action: ActionBase) -> dict[str, str]:
-    """The options that have a value, by their names in `mesosctl.ansible.logins.VARIABLES`."""
+    """Return the options that have a value, keyed by their names in `mesosctl.ansible.logins.VARIABLES`."""
     options = internals.get_ssh_options(("remote_user", "port", "private_key_file", *ARGUMENTS))
     keywords = internals.get_task_keywords(action, ("connection", "remote_user", "port", "become_method"))
 

@@ -1,8 +1,8 @@
-"""Ansible's connection to a host, borrowed to run mesosctl's programs and to copy archives.
+"""Uses an Ansible task's connection to run mesosctl's shell programs on the host, and to copy archives there.
 
-A program and its answer contain the cluster's passwords and private keys. Ansible logs what passes a connection at
-`-vvv` and with `ANSIBLE_DEBUG`, so every program goes through this module, which keeps both out of the log. `no_log`
-cannot do that: it also hides diffs and refusals, and the debug output ignores it.
+A program and its output contain the cluster's passwords and private keys. With `-vvv` or `ANSIBLE_DEBUG`, Ansible logs
+everything that passes through a connection. So every program goes through this module, which keeps both out of the log.
+`no_log` would not do: it also hides diffs and refusals, and the debug output ignores it.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ NOT_ROOT = "mesosctl: not root"
 AS_ROOT = f'[ "$(id -u)" = 0 ] || {{ echo "{NOT_ROOT}"; exit 1; }}\n'
 
 ABOUT_THE_LOGIN = ("ESTABLISH ", "SSH: ", "Escalation ")
-"""How the messages begin that tell how Ansible logs in. They help to debug a connection, and quote no data."""
+"""The prefixes of Ansible's log messages about logging in. They help to debug a connection, and quote no data."""
 
 
 class BorrowedConnection:
@@ -33,10 +33,11 @@ class BorrowedConnection:
         self._action = action
 
     def execute(self, program: str, on_line: Callable[[str], None]) -> None:
-        """Run a program that is passed on standard input, so that it leaves no file and appears in no list of
-        processes.
+        """Run a shell program as root, and pass each line of its output to `on_line`.
 
-        The program reports its own failures. Without any output, it was never run.
+        The program is sent on standard input, so that it leaves no file and appears in no process list. It reports its
+        own failures in its output, so a non-zero status raises MesosctlError only if there is no output: then the
+        program never ran.
         """
         status, stdout, stderr = self._pipe_to_shell(AS_ROOT + program)
         if stdout.startswith(NOT_ROOT):
@@ -64,9 +65,9 @@ class BorrowedConnection:
             internals.remove_remote_folder(self._action, folder)
 
     def ansible_facts(self, variables: Mapping[str, Any]) -> Any:
-        """Ansible's facts as plain data, or None.
+        """Run Ansible's `setup` module, and return its facts as plain data, or None if it returned none.
 
-        The environment is left out: it may have the proxy's password, and facts end up in caches.
+        The environment is left out, because it may contain the proxy's password, and facts end up in caches.
         """
         arguments = {"gather_subset": ["all", "!env"]}
         result = internals.run_module(self._action, "ansible.legacy.setup", arguments, variables)
@@ -82,7 +83,8 @@ class BorrowedConnection:
                 fix="set ansible_connection to ssh",
             )
         if plugin == "local":
-            # Otherwise it gives sudo a terminal for the password, and the shell would wait for its program forever.
+            # Without pipelining, this plugin gives sudo a terminal for the password, and the shell would wait for its
+            # program forever.
             connection.set_option("pipelining", True)
 
         with _DATA_HIDDEN:
@@ -90,11 +92,11 @@ class BorrowedConnection:
 
 
 class _DataHidden:
-    """While a thread is inside, drops Ansible's verbose and debug messages, except those about the login.
+    """A context manager that drops Ansible's verbose and debug messages, except those about logging in.
 
-    Each connection plugin has its own way to log data, some in chunks that end in the middle of a secret. So the
-    harmless messages are listed, not the dangerous ones. The display is a singleton, but each task has a process of
-    its own, so other tasks are not affected.
+    The filter is active as long as any thread is inside. Each connection plugin logs data in its own way, some in
+    chunks that end in the middle of a secret. So the filter lists the harmless messages, not the dangerous ones.
+    Ansible's `Display` is a singleton, but each task has its own process, so other tasks are not affected.
     """
 
     def __init__(self) -> None:

@@ -1,10 +1,11 @@
-"""The Ansible action `mesosctl_inventory`: writes the cluster of `mesosctl_cluster` as an inventory of mesosctl.
+"""The Ansible action `mesosctl_inventory`, which exports a cluster from Ansible's variables to a mesosctl inventory.
 
     - mesosctl_inventory:
         path: mesosctl.yaml        # on the control machine
       run_once: true
 
-It contacts no host. `mesosctl status`, `verify`, `audit` and the other commands need the file.
+A cluster that is defined by Ansible's groups and the variable `mesosctl_cluster` has no inventory file, but
+`mesosctl status`, `verify`, `audit` and the other commands need one. The action contacts no host.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ class ActionModule(internals.ConnectionlessAction):
     """The action plugin, under the name that Ansible expects."""
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Write the inventory file, and warn about the environment variables that its secrets refer to."""
         result: dict[str, Any] = super().run(tmp, task_vars)
         _, arguments = self.validate_argument_spec(argument_spec={"path": {"type": "path", "required": True}})
         path = Path(arguments["path"])
@@ -37,6 +39,7 @@ class ActionModule(internals.ConnectionlessAction):
         return {**result, "changed": changed, "path": str(path), "warnings": warnings}
 
     def _exported(self, task_vars: dict[str, Any], path: Path) -> variables.Exported:
+        """Return the text of the inventory that will be written to `path`, with warnings."""
         playbook = Playbook(self, task_vars, "")
 
         # The task runs on the inventory's first host, which may be unrelated and lack the cluster's variables.
@@ -54,7 +57,11 @@ class ActionModule(internals.ConnectionlessAction):
         )
 
     def _write(self, path: Path, text: str) -> bool:
-        """Returns whether the file had another content."""
+        """Write the file unless the task is in check mode, and return whether its content differs from `text`.
+
+        Raises MesosctlError instead of overwriting a file that this action did not write, or dropping any of its
+        `lost_hosts`.
+        """
         try:
             present = path.read_text() if path.exists() else ""
             if present and not present.startswith(HEAD):
@@ -62,6 +69,7 @@ class ActionModule(internals.ConnectionlessAction):
                     "the file was not written by this playbook, so it was left unchanged", where=str(path)
                 )
             require_lost_hosts(path, present, text)
+
             if text != present and not internals.is_check_mode(self):
                 path.write_text(text)
         except OSError as error:

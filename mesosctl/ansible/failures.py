@@ -1,4 +1,4 @@
-"""Turns what goes wrong in an action into a failed task whose message contains no secret."""
+"""Turns errors in mesosctl's Ansible actions into failed tasks whose messages contain no secrets."""
 
 from __future__ import annotations
 
@@ -15,9 +15,13 @@ UNDEFINED = re.compile(r"'\w+' is undefined|'[\w. ]+' has no attribute '\w+'")
 
 @contextmanager
 def as_task_failure() -> Iterator[None]:
-    """For the body of an action that evaluates variables or uses mesosctl."""
+    """Fail the task with the message of a MesosctlError or a template error from the body.
+
+    Every action wraps the code that evaluates variables or calls mesosctl in this.
+    """
     try:
-        # Two steps, because before version 2.19 a failed task shows the exception that was being handled.
+        # Replace a template error first, in a step of its own. Before Ansible 2.19, a failed task also shows the
+        # exception that was being handled, and that may quote a secret.
         with values_hidden():
             yield
     except MesosctlError as error:
@@ -26,7 +30,11 @@ def as_task_failure() -> Iterator[None]:
 
 @contextmanager
 def values_hidden() -> Iterator[None]:
-    """Ansible quotes a value that it cannot evaluate, and the mapping or the lines around it, even from a vault."""
+    """Replace Ansible's error about a template with an InventoryError that quotes no values.
+
+    Ansible's own message quotes the value that it cannot evaluate, and the mapping or the lines around it, even if they
+    come from Ansible Vault.
+    """
     try:
         yield
     except AnsibleError as error:

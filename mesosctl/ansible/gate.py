@@ -1,7 +1,10 @@
-"""Takes a playbook through the gate of `mesosctl bootstrap`: once, before any of its tasks writes.
+"""Runs the safety checks of `mesosctl bootstrap` for an Ansible playbook, once, before any of its tasks writes.
 
-A task cannot know which roles and plays follow it. So the playbook is judged as a bootstrap through all stages, on all
-hosts that Ansible's `--limit` leaves. `runner.check_only` does that, and the tasks get its verdict.
+A task cannot know which roles and plays follow it. So the playbook is checked as if it were a complete bootstrap of all
+hosts within Ansible's `--limit`. `runner.check_only` gathers the hosts' facts (the *survey*) and runs the checks. The
+`Gate` does this for the first task that asks, and all later tasks get the same result, an `Admission`.
+
+The *record* is what the cluster's servers store about it, such as its members. The control machine caches a copy.
 """
 
 from __future__ import annotations
@@ -44,34 +47,35 @@ from mesosctl.transport import Transport
 
 ACTION = "ansible"
 ACCEPT = "mesosctl_accept"
-"""The variable that takes the place of `--accept`."""
+"""The Ansible variable that overrides a refusal, like mesosctl's option `--accept`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Admission:
-    """What the tasks of a playbook that has passed the gate need to know."""
+    """The result of the safety checks once they have passed, with what the playbook's tasks need from the survey."""
 
     id: str
     cluster: Cluster
-    """Completed by the survey."""
+    """The cluster, completed with the facts and the record that the survey found."""
     next_record: Record | None
-    """The revision that the servers get with their configuration."""
+    """The revision of the record that the servers will get with their configuration."""
     cached_record: Record | None
-    """This machine's copy after the survey."""
+    """This machine's copy of the record after the survey."""
     packages: Mapping[str, PackageFacts]
-    """What installations will remove, for each host that was judged. No other host of the cluster may be changed."""
+    """The packages that installations will remove, for each host that was checked. No other host may be changed."""
     former: Mapping[str, Host]
     """The selected hosts that have left all groups and still have services of the cluster, by name."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Gate:
-    """The gate of one cluster during one playbook run. Its methods raise MesosctlError."""
+    """Runs and remembers the safety checks for one cluster during one playbook run. Its methods raise MesosctlError."""
 
     read: Callable[[], Cluster]
+    """Reads the cluster from the playbook's inventory or variables."""
     connect: Callable[[Cluster], Transport]
     is_selected: Callable[[Cluster, Host], bool]
-    """Whether Ansible has this present or former member, and `--limit` leaves it."""
+    """Tells whether a present or former member is in Ansible's inventory, and within `--limit`."""
     memory: RunMemory
     warn: Callable[[str], None]
     run_id: str
@@ -81,17 +85,23 @@ class Gate:
     parallel: int = Options().parallel
 
     def admission(self, *, instead_of: Admission | None = None) -> Admission:
-        """The verdict of this run. `instead_of` is one that a host has shown to be out of date."""
+        """Return this run's admission, running the safety checks if no task has done so yet.
+
+        Pass an admission as `instead_of` if it has turned out to be outdated. The checks are then repeated, unless
+        another task has replaced it already.
+        """
         outdated = instead_of.id if instead_of else ""
         return self.memory.once("admission", self._admit, is_outdated=lambda known: known.id == outdated)
 
     def survey(self, admission: Admission) -> SurveyedRun:
-        """The facts that it was judged by. They are kept apart, because they are large and few tasks need them."""
+        """Return the facts on which an admission is based. They are stored apart, as they are large and seldom
+        needed.
+        """
         survey: SurveyedRun = self.memory.within(admission.id).get("survey")
         return survey
 
     def context(self, cluster: Cluster, hosts: Sequence[Host]) -> ClusterReader:
-        """For questions to these hosts."""
+        """Return a read-only context for querying these hosts over Ansible's connections."""
         context = ClusterReader(
             cluster=cluster,
             limit=Limit(hosts=tuple(hosts), stages=None),
@@ -104,7 +114,9 @@ class Gate:
         return replace(context, open_apis=lambda asked: masters.ApisOnHosts(context.with_cluster(asked)))
 
     def _admit(self) -> Admission:
-        # Hosts may have different settings for one cluster, and only the first of them may create its passwords.
+        """Read the cluster and run the safety checks. A refusal is written to the audit log, except in check mode."""
+        # Hosts may have different settings for one cluster, and so separate gates. Only the first may create the
+        # cluster's passwords, so all gates share one lock.
         with RunMemory(self.memory.folder).alone("gate"):
             cluster = self.read()
             try:
@@ -115,6 +127,10 @@ class Gate:
                 raise
 
     def _judge(self, cluster: Cluster) -> Admission:
+        """Survey the selected hosts, run the safety checks, and return the admission.
+
+        Unless this is check mode, the cluster's secrets and record are also stored on this machine.
+        """
         selected = [host for host in cluster.hosts if self.is_selected(cluster, host)]
         context = self.context(cluster, selected)
         preconditions = [_report_unreached, _refuse_if_locked] if self.writes else [_report_unreached]
@@ -146,7 +162,8 @@ class Gate:
     def _find_former_members(self, context: ClusterReader) -> dict[Host, Facts]:
         """Return the selected hosts that have left the inventory and still run services of the cluster.
 
-        The record alone does not tell: a host that `mesosctl remove` has cleaned may have another job by now.
+        The hosts must be asked, because the record is not enough: a host that `mesosctl remove` has cleaned may serve
+        another purpose by now.
         """
         cluster = context.cluster
         candidates = [host for host in _once_recorded(cluster, context.facts) if self.is_selected(cluster, host)]
@@ -158,7 +175,10 @@ class Gate:
         return {host: run.facts[host.name] for host in run.alive if _works_for(cluster.record, run.facts[host.name])}
 
     def _remember(self, cluster: Cluster, facts: Mapping[str, Facts]) -> None:
-        """Keep on this machine what the hosts are about to get. Ansible does not say when a playbook ends."""
+        """Store the secrets, the record, the name and the edition of the defaults that the hosts are about to get.
+
+        This happens beforehand, because Ansible does not tell an action when the playbook ends.
+        """
         if cluster.vault:
             if not authority.has_secrets(cluster):
                 self.warn(about_secrets(cluster))
@@ -187,7 +207,10 @@ def _announce_side_effects(context: ClusterReader) -> None:
 
 
 def _report_unreached(context: ClusterReader) -> None:
-    """Ansible reports a selected host itself, when a task fails to reach it. Raises MesosctlError if none answers."""
+    """Warn about hosts that did not answer the survey. Raises MesosctlError if none of the selected hosts answered.
+
+    A warning is enough otherwise, because Ansible itself reports a selected host when a task fails to reach it.
+    """
     failures, selected = context.unreachable, [host.name for host in context.limit.hosts]
     if selected and all(name in failures for name in selected):
         first = failures[selected[0]]
@@ -199,7 +222,10 @@ def _report_unreached(context: ClusterReader) -> None:
 
 
 def _announce_new_members(context: ClusterReader) -> None:
-    """A group of the same name may have another purpose in Ansible's inventory."""
+    """Warn about the hosts that are about to join an existing cluster.
+
+    They may be unintended, since a group with a role's name may have another purpose in Ansible's inventory.
+    """
     cluster = context.cluster
     if not (cluster.record and cluster.record.revision):
         return
@@ -210,7 +236,11 @@ def _announce_new_members(context: ClusterReader) -> None:
 
 
 def _refuse_if_locked(context: ClusterReader) -> None:
-    """The tasks lock a host for one program at a time, so they would only meet another run's lock halfway."""
+    """Raise an error if another run holds this machine's lock, or if another machine has locked a host.
+
+    The tasks lock a host only while one program runs. Without this check, they would meet the other run's lock halfway
+    through the playbook.
+    """
     lock.refuse_if_locked(context.cluster)
 
     with context.open_run() as run:
@@ -229,7 +259,7 @@ def _refuse_if_locked(context: ClusterReader) -> None:
 
 
 def _once_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Host]:
-    """The hosts that the record knows from any time and the inventory lacks, without their roles."""
+    """Yield the hosts that the record has listed at any time and that the inventory lacks, without their roles."""
     changes = cluster.record.changes if cluster.record else ()
     dropped = (Member(name=change.name, address=change.address, roles=()) for change in changes if not change.after)
     by_name = {member.name: member for member in (*dropped, *members.find_unlisted(cluster, facts))}
@@ -241,14 +271,18 @@ def _once_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Hos
 
 
 def _works_for(cluster_record: Record, facts: Facts) -> bool:
+    """Return whether a host has Mesos or mesosctl's ZooKeeper installed, and is not marked as another cluster's."""
     mark = facts.identity.record
     is_of_another_cluster = mark is not None and mark.id not in ("", cluster_record.id)
     return bool(facts.mesos.installed or facts.zookeeper.ours) and not is_of_another_cluster
 
 
 def _of_former_agents(context: ClusterReader, former: Mapping[Host, Facts]) -> Iterator[Problem]:
-    """Judge the agents that would be cut off, although the runner has not: a former member that was down when it was
-    dropped, and a host outside `--limit` that keeps other roles. The masters would revoke its login all the same."""
+    """Return refusals for agents that would be cut off from the masters, and that the usual checks have missed.
+
+    There are two cases: a former member that was down when it was dropped, and a host outside `--limit` that loses its
+    agent but keeps other roles. The masters would revoke the agent's credential in both.
+    """
     cluster = context.cluster
     selected = {host.name for host in context.limit.hosts}
     without_agent = (host for host in cluster.hosts if host.name not in selected and not host.has(Role.AGENT))
@@ -262,7 +296,9 @@ def _of_former_agents(context: ClusterReader, former: Mapping[Host, Facts]) -> I
 
 
 def about_secrets(cluster: Cluster) -> str:
-    """What the operator has to know once a secured cluster has its secrets."""
+    """Return the notice that tells the operator where a secured cluster's new CA and passwords are, and how to log
+    in.
+    """
     state = ClusterState(cluster.state_dir)
     pages = [("Marathon", Role.MARATHON, cluster.marathon.port), ("Mesos", Role.MASTER, cluster.mesos.master.port)]
     addresses = [
@@ -280,7 +316,7 @@ def about_secrets(cluster: Cluster) -> str:
 
 @contextmanager
 def advice_for_ansible() -> Iterator[None]:
-    """Let refusals name the variable that overrides them, instead of an option of mesosctl."""
+    """Reword the refusals that the body raises, so that they advise `mesosctl_accept` instead of `--accept`."""
     try:
         yield
     except SafetyRefusal as refusal:
@@ -293,7 +329,10 @@ class _PlaybookRefusal(SafetyRefusal):
 
 
 class _Warnings(Events):
-    """A task has no other way to say something than Ansible's warnings, which have a label of their own."""
+    """Reports mesosctl's messages as Ansible's warnings, which are the only way for a task to print something.
+
+    The labels `warning:` and `note:` are removed, because Ansible adds its own.
+    """
 
     def __init__(self, warn: Callable[[str], None]) -> None:
         self._warn = warn

@@ -1,7 +1,7 @@
-"""The nodes' host keys, read over Ansible's connection, for hosts whose keys mesosctl does not know.
+"""Reads SSH host keys over Ansible's connection, for hosts whose keys mesosctl does not know.
 
-They only go into the nodes' own known hosts. mesosctl does not trust them for its connections, because Ansible may be
-set to accept any key.
+The cluster's nodes log in to each other, so their known_hosts files need these keys. That is their only use. mesosctl
+does not trust them for its own connections, because Ansible may be configured to accept any host key.
 """
 
 from __future__ import annotations
@@ -26,26 +26,32 @@ for _key in ${_keys:-/etc/ssh/ssh_host_*_key}; do
 	if [ -f "$_key.pub" ]; then tell key "$(cat "$_key.pub")"; fi
 done
 """
+"""Shell code that prints the public host keys of the host's own sshd."""
 KNOWN = (
     f"""sed -n "/^# BEGIN mesosctl nodes$/,/^# END mesosctl nodes$/s/^[^#]/$n known &/p" {KNOWN_HOSTS} 2>/dev/null\n"""
 )
+"""Shell code that prints the lines that mesosctl has written to the host's known_hosts file."""
 
 
 def own_keys(context: ClusterReader) -> dict[str, str]:
-    """The key that the SSH server of each selected host presents, "" if its public half is not there."""
+    """Return the preferred host key of each selected host, by name, or "" if it has no public key file."""
     with context.open_run() as run:
         answers = probe.ask(run, "host keys", lambda host: OWN)
     return {name: _preferred(answer) for name, answer in answers.items()}
 
 
 def _preferred(answer: PrintedValues) -> str:
+    """Return the printed key whose type comes first in `PREFERRED`, without its comment, or "" if there is none."""
     keys = {kind: f"{kind} {rest.split()[0]}" for kind, rest in answer.pairs("key") if rest}
     return next((keys[kind] for kind in PREFERRED if kind in keys), "")
 
 
 def completed(cluster: Cluster, read: Mapping[str, str], execute: Execute) -> Cluster:
-    """The cluster with the keys that were `read` in this run, by host. The other hosts keep the keys that
-    the host of `execute` has for them."""
+    """Return the cluster with host keys filled in for the hosts that have none.
+
+    `read_keys` has the keys that were read in this run, by host name. A host that is missing there keeps the keys that
+    are already in the known_hosts file of the host that `execute` reaches.
+    """
     known: list[tuple[str, str]] = []
     if any(not (host.host_keys or read.get(host.name)) for host in cluster.hosts):
         known = _ask(KNOWN, execute).pairs("known")
@@ -60,11 +66,12 @@ def completed(cluster: Cluster, read: Mapping[str, str], execute: Execute) -> Cl
 
 
 def _without_ports(names: str) -> set[str]:
-    """The names in the first field of a line of the known hosts: `a,b` or `[a]:2222,[b]:2222`."""
+    """Return the names in the first field of a known_hosts line, which is `a,b` or `[a]:2222,[b]:2222`."""
     return {name.removeprefix("[").partition("]")[0] for name in names.split(",")}
 
 
 def _ask(body: str, execute: Execute) -> PrintedValues:
+    """Run shell code on a host, and return the values that it prints."""
     nonce = secrets.token_hex(8)
     answer = PrintedValues(nonce)
     execute(assemble([TELL, body], nonce=nonce, write=False), answer.line)

@@ -1,10 +1,11 @@
-"""The Ansible action `mesosctl_hosts`: takes the cluster through the gate, and says which hosts are its own.
+"""The Ansible action `mesosctl_hosts`, which runs the safety checks and returns the hosts of the cluster.
 
     - mesosctl_hosts:
       run_once: true
 
-It returns `hosts`: for each host that site.yml may change, the groups that its plays are for. Their names are fixed,
-because the `hosts` of a play cannot read variables of the inventory, such as `mesosctl_groups`.
+The result `hosts` maps each host that the playbook site.yml may change to a list of groups. The plays of site.yml
+select their hosts by these groups. The groups have fixed names, because a play's `hosts` cannot use variables of the
+inventory, such as `mesosctl_groups`, with which users choose their own group names.
 """
 
 from __future__ import annotations
@@ -32,7 +33,11 @@ class ActionModule(internals.ConnectionlessAction):
         return {**result, "changed": False, "hosts": hosts, "warnings": playbook.warnings}
 
     def _as_seen_by_a_member(self, task_vars: Mapping[str, Any]) -> Playbook:
-        """The task runs on the inventory's first host, which may be unrelated and lack the cluster's variables."""
+        """Return the playbook with the variables of a member of the cluster, or with the task's own if none has
+        settings.
+
+        The task runs on the inventory's first host, which may be unrelated and lack the cluster's variables.
+        """
         own = Playbook(self, task_vars, "")
         first_members = (own.variables_of(names[0]) for names in own.groups.values() if names)
 
@@ -45,6 +50,7 @@ class ActionModule(internals.ConnectionlessAction):
 
 
 def _groups_by_host(playbook: Playbook) -> dict[str, list[str]]:
+    """Run the safety checks, and return the groups of each present and former member, by its name in Ansible."""
     playbook.require_members()
     admission = playbook.gate.admission()
     cluster = admission.cluster

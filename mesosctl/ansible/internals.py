@@ -1,4 +1,4 @@
-"""Everything that mesosctl needs from Ansible and that has no public interface.
+"""Wraps every private part of Ansible that mesosctl's action plugins need.
 
 Any release of ansible-core may change these parts, so no other module uses them. That includes the members of an action
 whose names begin with an underscore. Each function raises IncompatibleAnsibleError if its part has changed. Private
@@ -28,7 +28,9 @@ from mesosctl.errors import MesosctlError
 
 @contextmanager
 def _private_call() -> Iterator[None]:
-    """Report an unexpected exception as an incompatible release. Ordinary failures of a host or a template pass."""
+    """Raise IncompatibleAnsibleError for an unexpected exception. Ordinary failures of hosts and templates
+    propagate.
+    """
     try:
         yield
     except (AnsibleError, MesosctlError, OSError, TemplateError):
@@ -51,13 +53,13 @@ class ConnectionlessAction(ActionBase):  # type: ignore[misc]
 
 @_private_call()
 def is_check_mode(action: ActionBase) -> bool:
-    """Unlike the variable `ansible_check_mode`, this also follows the keyword of a play or a task."""
+    """Return whether the task is in check mode. Unlike `ansible_check_mode`, this obeys a play's or task's keyword."""
     return bool(action._task.check_mode)
 
 
 @_private_call()
 def is_diff_mode(action: ActionBase) -> bool:
-    """Unlike the variable `ansible_diff_mode`, this also follows the keyword of a play or a task."""
+    """Return whether the task shows diffs. Unlike `ansible_diff_mode`, this obeys a play's or task's keyword."""
     return bool(action._task.diff)
 
 
@@ -122,7 +124,7 @@ def get_task_variables(action: ActionBase, host_name: str) -> Mapping[str, Any]:
 
 @_private_call()
 def list_hosts_within_limit(action: ActionBase) -> frozenset[str]:
-    """Return the names of the hosts that `--limit` leaves, also those of other plays and batches."""
+    """Return the names of all hosts within `--limit`, including those of other plays and batches."""
     inventory = action._task.get_variable_manager()._inventory
     return frozenset(host.name for host in inventory.get_hosts("all", ignore_restrictions=True))
 
@@ -143,17 +145,18 @@ def get_connection(action: ActionBase) -> ConnectionBase:
 
 @_private_call()
 def copy_action_for_host(action: ActionBase, variables: Mapping[str, Any]) -> ActionBase:
-    """Return a copy of an action with the connection that its task would get on the host with these variables.
+    """Return a copy of an action that is connected to another host, the one whose variables are given.
 
-    The steps of Ansible's own executor set it up. They know every connection plugin, and every place where a setting or
-    password can come from.
+    The connection is set up by methods of Ansible's own `TaskExecutor`, because they know every connection plugin, and
+    every place that a setting or a password can come from.
     """
     from ansible.executor.task_executor import TaskExecutor
 
     templar = create_templar(action, variables)
     engine = getattr(templar, "_engine", templar)  # since ansible-core 2.19
 
-    # The action's play context already has its own host's address and passwords in place of the command line's.
+    # Start from the play's context. In the action's, the command line's values have already been replaced by the
+    # address and passwords of the action's own host.
     of_play = getattr(multiprocessing.current_process(), "_play_context", action._play_context)
     play_context = of_play.set_task_and_variable_override(task=action._task, variables=variables, templar=engine)
     play_context.post_validate(templar=engine)
@@ -210,7 +213,9 @@ def remove_remote_folder(action: ActionBase, folder: str) -> None:
 
 @_private_call()
 def filter_log(keep: Callable[[object], bool]) -> Callable[[], None]:
-    """Drop this process' debug messages, and the verbose ones that `keep` rejects. Return a function that ends that."""
+    """Suppress this process's debug messages, and the verbose ones that `keep` rejects. Return a function to undo
+    it.
+    """
     display = Display()  # a singleton
     verbose, debug = display.verbose, display.debug
 

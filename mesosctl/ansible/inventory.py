@@ -1,8 +1,10 @@
-"""An inventory of mesosctl in the form in which Ansible reads the output of an inventory script.
+"""Converts a mesosctl inventory into a dynamic inventory for Ansible, and into command lines for OpenSSH.
 
-Groups are the roles. Hosts have Ansible's connection variables: user, port, key, bastions, sudo, and accept only the
-host keys that mesosctl trusts. Secrets stay references: Ansible looks them up when it needs them. Format: "Developing
-dynamic inventory" in Ansible's documentation.
+Each role becomes a group. Each host gets Ansible's connection variables for user, port, key, bastions and sudo, with
+options that accept only the host keys that mesosctl trusts. Secrets are not included: Ansible gets lookups, and reads
+them when it needs them. `mesosctl ssh` uses the same options.
+
+The format is described under "Developing dynamic inventory" in Ansible's documentation.
 """
 
 from __future__ import annotations
@@ -22,7 +24,7 @@ from mesosctl.transport.endpoint import DEFAULT_KEYS, Endpoints, SshEndpoint, de
 from mesosctl.transport.host_keys import TrustedKeys
 
 GROUPS = {component.role: component.group for component in COMPONENTS if component.role in GIVEN_ROLES}
-"""Named as the Ansible roles are."""
+"""The Ansible group for each role of a host. The groups have the same names as the Ansible roles."""
 
 
 class AnsibleInventory:
@@ -33,10 +35,10 @@ class AnsibleInventory:
         self._state = ClusterState(cluster.state_dir)
         self._endpoints = Endpoints(cluster)
         self.known_hosts = cluster.state_dir / "ansible_known_hosts"
-        """The file that must hold `known_hosts_lines`."""
+        """The file with the trusted host keys that the SSH options refer to. `write_known_hosts` creates it."""
 
     def document(self) -> dict[str, Any]:
-        """The document that `--list` prints. Raises MesosctlError."""
+        """Return the JSON document that an inventory script prints for `--list`. Raises MesosctlError."""
         cluster = self._cluster
         groups: dict[str, Any] = {
             name: {"hosts": [host.name for host in cluster.with_role(role)]} for role, name in GROUPS.items()
@@ -52,7 +54,10 @@ class AnsibleInventory:
         }
 
     def variables(self, host: Host) -> dict[str, Any]:
-        """A host's connection variables. Raises MesosctlError."""
+        """Return a host's connection variables for Ansible.
+
+        Raises MesosctlError if, for example, a password is written in the inventory in plain text.
+        """
         ssh, endpoint = host.ssh, self._endpoints.of(host)
         host_variables: dict[str, Any] = {
             "ansible_host": destination(host)[0],
@@ -60,11 +65,13 @@ class AnsibleInventory:
             "ansible_user": endpoint.user,
             "ansible_ssh_common_args": shlex.join(self._options(host, endpoint)),
         }
+
         own_key = self._state.operator_key
         if key := ssh.key or (own_key if own_key.exists() else None):
             host_variables["ansible_ssh_private_key_file"] = str(key)
         if ssh.password:
             host_variables["ansible_password"] = _lookup(self._cluster, ssh.password)
+
         if ssh.sudo or endpoint.user != "root":
             host_variables["ansible_become"] = True
         if ssh.sudo_password:
@@ -72,7 +79,10 @@ class AnsibleInventory:
         return host_variables
 
     def ssh_command(self, host: Host) -> list[str]:
-        """The command line of OpenSSH that logs in to a host. `known_hosts` must be written. Raises MesosctlError."""
+        """Return the OpenSSH command that logs in to a host. Call `write_known_hosts` before running it.
+
+        Raises MesosctlError.
+        """
         endpoint = self._endpoints.of(host)
         key = host.ssh.key or (self._state.operator_key if self._state.operator_key.exists() else None)
         options = [*self._options(host, endpoint), *(["-i", str(key)] if key else [])]
@@ -84,7 +94,7 @@ class AnsibleInventory:
             write_private(self.known_hosts, self.known_hosts_lines())
 
     def known_hosts_lines(self) -> str:
-        """The trusted keys of all hosts and bastions, in OpenSSH's format. Raises MesosctlError."""
+        """Return the trusted keys of all hosts and bastions as the text of a known_hosts file. Raises MesosctlError."""
         trusted = TrustedKeys(self._state.known_hosts)
         lines: dict[str, None] = {}
         for host in self._cluster.hosts:
@@ -100,7 +110,7 @@ class AnsibleInventory:
         return "".join(lines)
 
     def _options(self, host: Host, endpoint: SshEndpoint) -> list[str]:
-        """The options of ssh for a host."""
+        """Return the options of ssh for a host: the common ones, default keys, and the way through its bastions."""
         options = self._common(host)
         if not endpoint.identities:
             options += [word for key in _default_keys() for word in ("-o", f'IdentityFile="{key}"')]
@@ -111,19 +121,28 @@ class AnsibleInventory:
         return options
 
     def _common(self, host: Host) -> list[str]:
+        """Return the options for every hop: accept only trusted host keys, and use the host's ssh_config if it has
+        one.
+        """
         options = [f"UserKnownHostsFile={self.known_hosts}", "GlobalKnownHostsFile=/dev/null"]
         words = [word for option in (*options, "StrictHostKeyChecking=yes") for word in ("-o", option)]
         return [*words, *(["-F", str(host.ssh.config)] if host.ssh.config else [])]
 
     def _forward(self, host: Host, bastion: SshEndpoint) -> str:
-        """A ProxyCommand through a bastion. ProxyJump would not pass on the host's key or the trusted keys."""
+        """Return a ProxyCommand that connects through a bastion, and through any bastions before it.
+
+        ProxyJump cannot be used, because it would not pass on the options for the login key and the trusted host keys.
+        Each `%` is doubled once for every ssh that expands the command.
+        """
         before = (bastion.proxy_command or "none").replace("%", "%%")
         if bastion.jump:
             before = self._forward(host, bastion.jump)
+
         own_key = self._state.operator_key
         keys = [identity.path for identity in bastion.identities]
         if not keys and own_key.exists():
             keys = [own_key, *_default_keys()]
+
         options = [
             "BatchMode=yes",
             f"ProxyCommand={before}",
@@ -137,18 +156,25 @@ class AnsibleInventory:
 
 
 def _default_keys() -> list[Path]:
-    """Naming the cluster's key turns these off, but a bastion or a new host accepts no other."""
+    """Return those of OpenSSH's default key files that exist.
+
+    ssh stops trying them once the cluster's key is given, but a bastion or a new host accepts only these.
+    """
     return [key for name in DEFAULT_KEYS if (key := Path("~/.ssh", name).expanduser()).exists()]
 
 
 def _lookup(cluster: DeclaredCluster, secret: Secret) -> str:
-    """A lookup with which Ansible reads a secret itself. Raises MesosctlError if it is written in the inventory."""
+    """Return an Ansible lookup that reads a secret from its variable or file.
+
+    Raises MesosctlError if the secret is written in the inventory in plain text.
+    """
     scheme, _, rest = secret.reference.partition(":")
     if scheme == "env":
         return f"{{{{ lookup('ansible.builtin.env', {rest!r}) }}}}"
     if scheme == "file":
         path = resolve(rest, cluster.path.absolute().parent)
         return f"{{{{ lookup('ansible.builtin.file', {str(path)!r}) }}}}"
+
     raise MesosctlError(
         "the inventory contains a password in plain text, which everyone who lists Ansible's inventory would see",
         fix="make it a reference: env:NAME or file:PATH",

@@ -1,8 +1,8 @@
-"""How Ansible logs in to a host, as the host's `ssh` settings in an inventory of mesosctl.
+"""Translates the way in which Ansible logs in to a host into the host's `ssh` settings in a mesosctl inventory.
 
-Ansible takes each setting from a variable with several names, or else from its configuration and command line
-(`mesosctl.ansible.configured`). The roles and the exported inventory must agree on the user, port, address and bastion,
-because the cluster's record has them.
+Ansible takes each option from a host variable, which may have several names, or else from its configuration and command
+line (`mesosctl.ansible.configured`). The Ansible roles and the inventory that is exported from them must agree on the
+user, port, address and bastion, because the cluster's servers store these in their record of the members.
 """
 
 from __future__ import annotations
@@ -34,18 +34,18 @@ VARIABLES = {
     "become_method": ("ansible_become_method",),
     "become_pass": ("ansible_sudo_pass", "ansible_become_pass", "ansible_become_password"),
 }
-"""The variables of each of Ansible's options, the strongest first."""
+"""The variables that can set each of Ansible's options, in order of precedence."""
 ARGUMENTS = ("ssh_args", "ssh_common_args", "ssh_extra_args")
 OVER_SSH = ("ssh", "smart", "paramiko", "paramiko_ssh")
 
 SSH_FLAGS = "46AaCfGgKkMNnqsTtVvXxYyB:b:c:D:E:e:F:I:i:J:L:l:m:O:o:P:p:Q:R:S:W:w:"
-"""Those of ssh(1), for getopt."""
+"""The flags of ssh(1), in the notation of getopt."""
 KEYWORDS = {"-l": "user", "-p": "port", "-i": "identityfile", "-J": "proxyjump"}
 """The keywords of ssh_config(5) that flags stand for."""
 
 
 class Login:
-    """Ansible's login at one host. `configured` has the options that apply where no variable sets them."""
+    """How Ansible logs in to one host. `configured` has the options that apply where no variable sets them."""
 
     def __init__(self, name: str, variables: Mapping[str, Any], configured: Mapping[str, str]) -> None:
         self._variables = variables
@@ -54,7 +54,7 @@ class Login:
         self._arguments = _parsed(" ".join(self.option(option) for option in ARGUMENTS))
 
     def option(self, name: str) -> str:
-        """The value of one of Ansible's options, "" if it has none."""
+        """Return the value of one of Ansible's options for this host, or "" if it has none."""
         values = (self._variable(variable) for variable in VARIABLES[name])
         return str(next(filter(None, values), self._configured.get(name, "")))
 
@@ -63,9 +63,9 @@ class Login:
         return (self.option("connection") or "ssh").rpartition(".")[2] in OVER_SSH
 
     def route(self, address: str, shared: Mapping[str, Any]) -> dict[str, Any]:
-        """The keys of `ssh` that every operator has in common.
+        """Return the `ssh` settings that are the same for every operator: user, port, and if needed address and jump.
 
-        `address` is the host's address in the cluster, and `shared` is `mesosctl_cluster.ssh`.
+        `address` is the host's address in the cluster. `shared` is `mesosctl_cluster.ssh`, the settings for all hosts.
         """
         if not self.is_over_ssh:
             user = self._variables.get("ansible_user") or shared.get("user", "root")
@@ -81,14 +81,14 @@ class Login:
         return route
 
     def files(self) -> dict[str, str]:
-        """The keys of `ssh` that name files of this control machine."""
+        """Return the `ssh` settings that refer to files on this control machine: `key` and `config`."""
         key = self.option("private_key_file") or self._arguments.get("identityfile")
         files = {"key": key, "config": self._arguments.get("-F")}
         return {name: _absolute(path) for name, path in files.items() if path and path != "none"}
 
     @property
     def jump(self) -> str:
-        """The bastions, "" if there are none or `ssh.jump` cannot express the way."""
+        """The bastions in the form of `ssh.jump`, or "" if there are none or that setting cannot express them."""
         jump = self._arguments.get("proxyjump") or _bastion_of(self._arguments.get("proxycommand", ""))
         try:
             return "" if jump == "none" else formats.parse_jump(jump)
@@ -96,7 +96,9 @@ class Login:
             return ""
 
     def obstacle(self, ssh: Mapping[str, Any]) -> str:
-        """What a user has to add before mesosctl can log in with the settings `ssh`, or ""."""
+        """Return why mesosctl could not log in with the settings `ssh`, and what the user must add, or "" if it
+        could.
+        """
         if not self.is_over_ssh:
             return "Ansible does not use SSH, but mesosctl does: describe the login in mesosctl_cluster.ssh"
 
@@ -115,18 +117,23 @@ class Login:
     def _variable(self, name: str) -> object:
         try:
             return self._variables.get(name)
-        except Exception:  # it may need the variables of a play, which Ansible has only for the task's own host
+        # The value may need a play's variables, which Ansible has only for the task's own host.
+        except Exception:
             return None
 
     def _default_user(self) -> str:
-        """The user that ssh chooses if it is given none."""
+        """Return the user that ssh chooses if it is given none: the one from ssh_config, or else the local user."""
         configuration = _configuration(self._arguments.get("-F", "~/.ssh/config"))
         return (configuration and configuration.settings(self.destination).user) or getpass.getuser()
 
 
 @functools.cache  # most hosts have the same
 def _parsed(arguments: str) -> dict[str, str]:
-    """Arguments of ssh by keyword, or else by flag, and its operands under "". As in ssh, the first value counts."""
+    """Parse arguments of ssh into a mapping from option to value. As in ssh, an option's first value counts.
+
+    The key is the lower-case keyword of ssh_config for `-o` and for the flags in `KEYWORDS`, and otherwise the flag
+    itself. The operands are under the key "". The result is empty if the arguments are invalid.
+    """
     try:
         flags, operands = getopt.gnu_getopt(shlex.split(arguments), SSH_FLAGS)
     except (ValueError, getopt.GetoptError):
@@ -142,7 +149,10 @@ def _parsed(arguments: str) -> dict[str, str]:
 
 
 def _bastion_of(proxy_command: str) -> str:
-    """The bastion in `ssh -W %h:%p BASTION`, which Ansible's manual recommends; "" for any other command."""
+    """Return the bastion of a ProxyCommand `ssh -W %h:%p BASTION`, or "" for any other command.
+
+    That is the form which Ansible's manual recommends.
+    """
     program, _, arguments = proxy_command.partition(" ")
     parsed = _parsed(arguments)
     is_forwarding = Path(program).name == "ssh" and parsed.get("-W") in ("%h:%p", "[%h]:%p")
@@ -164,5 +174,8 @@ def _configuration(path: str) -> SshConfiguration | None:
 
 
 def _absolute(path: str) -> str:
-    """Ansible's relative paths start at the working directory, those of an inventory at its folder."""
+    """Return a path that is absolute or begins with `~`.
+
+    Ansible resolves relative paths from the working directory, but an inventory resolves them from its own folder.
+    """
     return path if path.startswith("~") else str(Path(path).absolute())

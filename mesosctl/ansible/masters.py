@@ -1,4 +1,8 @@
-"""Asks the masters through their own hosts. Ansible's connections run programs, but carry no tunnels."""
+"""Queries the Mesos masters during an Ansible playbook, by running requests on the masters' own hosts.
+
+mesosctl normally reaches a master's API directly or through an SSH tunnel. Ansible's connections can run programs, but
+cannot carry tunnels. So each request is a small shell program that calls the API locally.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,9 @@ from mesosctl.templates.filters import sh
 
 
 class ApisOnHosts(ClusterApis):
-    """What the checks ask of the leading master."""
+    """The API clients for a playbook's safety checks. Only the master's client is replaced by one that runs on
+    hosts.
+    """
 
     def __init__(self, context: ClusterReader) -> None:
         super().__init__(context.cluster)
@@ -27,7 +33,10 @@ class ApisOnHosts(ClusterApis):
 
 
 class _MasterOnHosts(Master):
-    """It can only be read. Masters that do not lead answer with a redirection."""
+    """A read-only client of the leading master.
+
+    It sends each request to all masters. Only the leader returns a document, and the others redirect.
+    """
 
     def __init__(self, context: ClusterReader) -> None:
         self._context = context
@@ -44,7 +53,10 @@ class _MasterOnHosts(Master):
 
 
 def _request(cluster: Cluster, host: Host, path: str) -> str:
-    """The password is passed in the environment, because other users can read command lines."""
+    """Return a shell program that requests a path from the master on its own host, and prints the answer.
+
+    The password is passed in the environment, because other users can read command lines.
+    """
     login = endpoints.login(cluster, Role.MASTER)
     request = local_http.get(
         cluster.mesos.master.flags.get("ip", host.address),
@@ -58,7 +70,7 @@ def _request(cluster: Cluster, host: Host, path: str) -> str:
 
 
 def refusing(context: ClusterReader, agent: Host) -> list[str]:
-    """Those of the context's masters that answer, and have no login for an agent."""
+    """Return the names of the context's masters that answer and have no credential for this agent."""
     path = f"{configuration_directory(context.cluster)}/{logins.FILES[Role.MASTER]}"
     name = f'"{agent_principal(agent.name)}"'
 

@@ -1,6 +1,8 @@
-"""What the processes of one playbook run share. Ansible starts a process for each task and host.
+"""Shares values between the processes of one Ansible playbook run, through encrypted files.
 
-Ansible's own variables cannot carry it: it contains passwords and keys, which callbacks and fact caches would print.
+Ansible starts a new process for each task and host, so a result such as that of the safety checks cannot stay in
+memory. Ansible's own variables cannot carry it either: it contains passwords and keys, which callbacks and fact caches
+would expose.
 """
 
 from __future__ import annotations
@@ -26,26 +28,31 @@ from mesosctl.model import Cluster
 Value = TypeVar("Value")
 
 _KEY = Fernet.generate_key()
-"""Ansible loads the actions, and so this module, before it starts the processes. Only they can read and write the
-files, so those that a killed playbook leaves behind are useless."""
+"""The key that encrypts the files. Ansible imports the actions, and so this module, before it forks its workers, so all
+of them have the same key and nobody else has it. Files that a killed playbook leaves behind are therefore useless.
+"""
 _RUN = secrets.token_hex(8)
 
 
 @dataclass(frozen=True, slots=True)
 class RunMemory:
-    """Values by name, in a folder that ends with the playbook."""
+    """A store of named values, in a folder that is deleted when the playbook ends."""
 
     folder: Path
     scope: str = ""
 
     def within(self, scope: str) -> RunMemory:
-        """A part of the memory with names of its own."""
+        """Return a view of the store with its own namespace."""
         return replace(self, scope=f"{self.scope}/{scope}")
 
     def once(
         self, name: str, compute: Callable[[], Value], *, is_outdated: Callable[[Value], bool] | None = None
     ) -> Value:
-        """The value that the first process has computed, while the others waited. They also get its MesosctlError."""
+        """Return a named value, computing it only in the first process that asks. The others wait for it.
+
+        If `compute` raises MesosctlError, every process gets an error with the same message. A stored value is computed
+        again if `is_outdated` returns true for it.
+        """
         with self.alone(name):
             known = self.get(name)
             if known is None or (is_outdated and not isinstance(known, _Failure) and is_outdated(known)):
@@ -62,13 +69,14 @@ class RunMemory:
         return value
 
     def get(self, name: str) -> Any:
-        """None if there is no such value."""
+        """Return a stored value, or None if there is none."""
         try:
             return pickle.loads(Fernet(_KEY).decrypt(self._path(name).read_bytes()))
         except FileNotFoundError:
             return None
 
     def put(self, name: str, value: object) -> None:
+        """Store a value. The file is replaced atomically, so readers need no lock."""
         data = io.BytesIO()
         _Pickler(data).dump(value)
 
@@ -77,14 +85,14 @@ class RunMemory:
         unfinished.replace(self._path(name))
 
     def take(self, name: str) -> Any:
-        """Like `get`, and forget the value."""
+        """Return a stored value like `get`, and delete it."""
         value = self.get(name)
         self._path(name).unlink(missing_ok=True)
         return value
 
     @contextmanager
     def alone(self, name: str) -> Iterator[None]:
-        """Let one process at a time run the body."""
+        """Hold the lock of this name, so that only one process at a time runs the body."""
         with self._path(name).with_suffix(".lock").open("a") as file:
             fcntl.flock(file, fcntl.LOCK_EX)
             yield
@@ -96,11 +104,13 @@ class RunMemory:
 
 @dataclass(frozen=True, slots=True)
 class _Failure:
+    """The message of an error that `compute` has raised, stored in place of the value."""
+
     text: str
 
 
 class _Pickler(pickle.Pickler):
-    """Also knows those values of the model that pickle does not."""
+    """A pickler that also handles the types in mesosctl's model that plain pickle cannot."""
 
     def reducer_override(self, value: Any) -> Any:
         kind = type(value)
