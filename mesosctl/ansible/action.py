@@ -71,13 +71,13 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             playbook = Playbook(self, task_vars, arguments["inventory"])
             memory, shows_diff = run_memory(), internals.is_diff_mode(self)
             self._require_lockstep(arguments, task_vars)
-            done = self._apply(playbook, arguments, task_vars)
+            applied = self._apply(playbook, arguments, task_vars)
 
-        changed = [step for step in done.results if step.status in (Status.CHANGED, Status.PENDING)]
+        changed = [step for step in applied.results if step.status in (Status.CHANGED, Status.PENDING)]
         result["warnings"] = playbook.warnings
         if arguments["look"]:
             host = task_vars["inventory_hostname"]
-            memory.put(f"look at {host}", {"host": host, "member": asdict(done.member), "pending": bool(changed)})
+            memory.put(f"look at {host}", {"host": host, "member": asdict(applied.member), "pending": bool(changed)})
             return {**result, "changed": False}
 
         result["changed"] = bool(changed)

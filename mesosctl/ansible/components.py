@@ -147,9 +147,9 @@ class HostComponents:
         if request.part.start and "mesos_agent_service" in request.components:
             request = replace(request, part=replace(request.part, start=self._may_start(admission, host, facts)))
 
-        done = self._run(request, cluster, facts, package_removals.permitted(declared, facts))
+        applied = self._run(request, cluster, facts, package_removals.permitted(declared, facts))
         self._note_progress(request, admission, host, facts)
-        return done
+        return applied
 
     def remove_lost_roles(self, request: Request) -> Done:
         """Remove the services of the roles that a host of the cluster does not have."""

@@ -249,13 +249,13 @@ def _refuse_if_locked(context: ClusterReader) -> None:
     holders = {name: Holder.parse(text) for name, answer in answers.items() if (text := answer.first("held_by"))}
 
     this_machine = lock.host_lock(context.cluster, "", ACTION, 0).control_machine
-    of_others = {
+    foreign_holders = {
         name: holder
         for name, holder in holders.items()
         if holder.control_machine != this_machine and holder.expires > time.time()
     }
-    if of_others:
-        raise locked_out(of_others, this_machine)
+    if foreign_holders:
+        raise locked_out(foreign_holders, this_machine)
 
 
 def _once_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Host]:

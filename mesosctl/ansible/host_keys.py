@@ -46,18 +46,18 @@ def _preferred(answer: PrintedValues) -> str:
     return next((keys[kind] for kind in PREFERRED if kind in keys), "")
 
 
-def completed(cluster: Cluster, read: Mapping[str, str], execute: Execute) -> Cluster:
+def completed(cluster: Cluster, read_keys: Mapping[str, str], execute: Execute) -> Cluster:
     """Return the cluster with host keys filled in for the hosts that have none.
 
     `read_keys` has the keys that were read in this run, by host name. A host that is missing there keeps the keys that
     are already in the known_hosts file of the host that `execute` reaches.
     """
     known: list[tuple[str, str]] = []
-    if any(not (host.host_keys or read.get(host.name)) for host in cluster.hosts):
+    if any(not (host.host_keys or read_keys.get(host.name)) for host in cluster.hosts):
         known = _ask(KNOWN, execute).pairs("known")
 
     def keys_of(host: Host) -> tuple[str, ...]:
-        if key := read.get(host.name):
+        if key := read_keys.get(host.name):
             return (key,)
         return tuple(key for names, key in known if {host.name, host.address} & _without_ports(names))
 

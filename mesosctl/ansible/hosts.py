@@ -57,8 +57,8 @@ def _groups_by_host(playbook: Playbook) -> dict[str, list[str]]:
 
     groups = {}
     for host in cluster.hosts:
-        of_roles = [f"mesosctl_{group}" for role, group in GROUPS.items() if host.has(role)]
-        groups[playbook.ansible_name(cluster, host)] = [MEMBERS, PRESENT_AND_FORMER, *of_roles]
+        role_groups = [f"mesosctl_{group}" for role, group in GROUPS.items() if host.has(role)]
+        groups[playbook.ansible_name(cluster, host)] = [MEMBERS, PRESENT_AND_FORMER, *role_groups]
     for host in admission.former.values():
         groups[playbook.ansible_name(cluster, host)] = [PRESENT_AND_FORMER]
-    return {name: of_host for name, of_host in groups.items() if name}
+    return {name: host_groups for name, host_groups in groups.items() if name}

@@ -157,8 +157,8 @@ def copy_action_for_host(action: ActionBase, variables: Mapping[str, Any]) -> Ac
 
     # Start from the play's context. In the action's, the command line's values have already been replaced by the
     # address and passwords of the action's own host.
-    of_play = getattr(multiprocessing.current_process(), "_play_context", action._play_context)
-    play_context = of_play.set_task_and_variable_override(task=action._task, variables=variables, templar=engine)
+    base_context = getattr(multiprocessing.current_process(), "_play_context", action._play_context)
+    play_context = base_context.set_task_and_variable_override(task=action._task, variables=variables, templar=engine)
     play_context.post_validate(templar=engine)
     play_context.remote_addr = play_context.remote_addr or variables["inventory_hostname"]
 

@@ -134,9 +134,9 @@ class AnsibleInventory:
         ProxyJump cannot be used, because it would not pass on the options for the login key and the trusted host keys.
         Each `%` is doubled once for every ssh that expands the command.
         """
-        before = (bastion.proxy_command or "none").replace("%", "%%")
+        inner_command = (bastion.proxy_command or "none").replace("%", "%%")
         if bastion.jump:
-            before = self._forward(host, bastion.jump)
+            inner_command = self._forward(host, bastion.jump)
 
         own_key = self._state.operator_key
         keys = [identity.path for identity in bastion.identities]
@@ -145,7 +145,7 @@ class AnsibleInventory:
 
         options = [
             "BatchMode=yes",
-            f"ProxyCommand={before}",
+            f"ProxyCommand={inner_command}",
             *(f'CertificateFile="{path}"' for path in bastion.certificates),
             *([f'IdentityAgent="{bastion.agent}"'] if bastion.agent else []),
         ]

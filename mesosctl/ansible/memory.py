@@ -54,18 +54,21 @@ class RunMemory:
         again if `is_outdated` returns true for it.
         """
         with self.alone(name):
-            known = self.get(name)
-            if known is None or (is_outdated and not isinstance(known, _Failure) and is_outdated(known)):
+            stored = self.get(name)
+            needs_computing = stored is None or (
+                is_outdated and not isinstance(stored, _Failure) and is_outdated(stored)
+            )
+            if needs_computing:
                 try:
-                    known = compute()
+                    stored = compute()
                 except MesosctlError as error:
                     self.put(name, _Failure(str(error)))
                     raise
-                self.put(name, known)
+                self.put(name, stored)
 
-        if isinstance(known, _Failure):
-            raise MesosctlError(known.text)
-        value: Value = known
+        if isinstance(stored, _Failure):
+            raise MesosctlError(stored.text)
+        value: Value = stored
         return value
 
     def get(self, name: str) -> Any:
