@@ -1,5 +1,5 @@
-"""Prometheus, Alertmanager and the node exporters.
+"""Sets up monitoring for a cluster: Prometheus, Alertmanager, and a node exporter on every host.
 
-Begin with `service`, which installs and starts them. `configuration` has Prometheus' targets and alert rules, and
-`component` describes it to `status` and `doctor`.
+Begin with `service`, which installs and starts them. `configuration` writes Prometheus' targets and alert rules, and
+`component` reports the state of monitoring to `mesosctl status` and `mesosctl doctor`.
 """

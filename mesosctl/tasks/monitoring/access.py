@@ -1,7 +1,9 @@
-"""TLS and a login for Prometheus, Alertmanager and the node exporters (`hardening.protect_monitoring`).
+"""TLS and passwords for Prometheus, Alertmanager and the node exporters.
 
-Format: "HTTPS and authentication" of Prometheus' documentation. The programs read these files for every connection, so
-a rotation restarts nothing.
+Monitoring is *protected* if the cluster is secured and `hardening.protect_monitoring` is on. The passwords are then
+derived from the cluster's vault, its store of generated secrets. This module builds each program's web configuration
+file, in the format of "HTTPS and authentication" in Prometheus' documentation. The programs read these files again for
+every connection, so replacing the secrets restarts nothing.
 """
 
 from __future__ import annotations
@@ -18,28 +20,36 @@ from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.tasks.sections.monitoring import Monitoring
 
 USER = "prometheus"
-"""The account of all three programs. Debian's packages have it, too."""
+"""The Unix account of all three programs. Debian's packages use the same one."""
 FOLDER = "/etc/mesos-node-exporter"
 CERTIFICATE, KEY, EXPORTER_WEB = (f"{FOLDER}/{name}" for name in ("certificate.pem", "key.pem", "web.yml"))
 FILES = (CERTIFICATE, KEY, EXPORTER_WEB)
-"""Those of every host. Prometheus uses the same certificate."""
+"""The node exporter's files, which every host has. Prometheus uses the same certificate."""
 _READERS = ("mesos-node-exporter", "mesos-prometheus", "mesos-alertmanager")
 ALERTS = "mesosctl-alerts"
-"""Prometheus' login at Alertmanager. `METRICS` must not open it: its API silences alerts and shows webhooks' URLs."""
+"""The user name with which Prometheus logs in to Alertmanager.
+
+The `METRICS` user must not have access there, because Alertmanager's API can silence alerts and shows webhook URLs.
+"""
 GOSSIP_NAME = "mesos-alertmanager"
+"""The name in the certificate with which the Alertmanagers connect to each other."""
 
 
 def password(cluster: Cluster) -> str:
-    """The password of the login `METRICS`; "" if monitoring is open to all."""
+    """Return the password of the `METRICS` user, or "" if monitoring is not protected.
+
+    Many callers use this only to test whether monitoring is protected.
+    """
     is_protected = cluster.hardening.protect_monitoring and cluster.secure is True
     return cluster.vault.derived_passwords(METRICS)[0] if cluster.vault and is_protected else ""
 
 
 def alerts_password(cluster: Cluster) -> str:
-    """The password of the login `ALERTS`.
+    """Return the password of the `ALERTS` user.
 
-    Without protection, Alertmanager listens on loopback, where tasks can reach it too. Such a cluster may have no
-    generated secrets, so the password is derived from those that it guards.
+    Alertmanager needs a password even if monitoring is not protected. It then listens only on loopback, but tasks can
+    reach it there too. Such a cluster may have no vault, so the password is derived from the secrets that it guards:
+    the webhook URLs and the mail password.
     """
     if cluster.vault and password(cluster):
         return cluster.vault.derived_passwords(ALERTS)[0]
@@ -48,23 +58,25 @@ def alerts_password(cluster: Cluster) -> str:
 
 
 def gossips(cluster: Cluster) -> bool:
-    """Whether the Alertmanagers agree on who sends an alert."""
+    """Return whether the Alertmanagers form a gossip cluster, in which they agree on which of them sends each alert."""
     return bool(password(cluster)) and len(cluster.with_role(Role.MONITORING)) > 1
 
 
 def gossip_identity(cluster: Cluster) -> str:
-    """The certificate and key that all Alertmanagers share and that alone they trust, as PEM.
+    """Return the self-signed certificate and key, as PEM, with which the Alertmanagers authenticate each other.
 
-    The cluster's authority would also admit other hosts. The key is derived, and Ed25519 signs without randomness, so
-    every run writes the same file.
+    All Alertmanagers share this certificate, and trust no other. Trusting the cluster's CA would also admit other
+    hosts. The key is derived from the vault, and Ed25519 signs without randomness, so every run writes the same file.
     """
-    from cryptography import x509  # only here: few commands need it
+    # Imported late, because few commands need it.
+    from cryptography import x509
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
     assert cluster.vault
     seed = cluster.vault.derived_passwords(f"{ALERTS} gossip")[0]
     key = Ed25519PrivateKey.from_private_bytes(hashlib.sha256(seed.encode()).digest())
+
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, GOSSIP_NAME)])
     certificate = (
         x509.CertificateBuilder(
@@ -78,6 +90,7 @@ def gossip_identity(cluster: Cluster) -> str:
         .add_extension(x509.SubjectAlternativeName([x509.DNSName(GOSSIP_NAME)]), critical=False)
         .sign(key, None)
     )
+
     private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
     return (certificate.public_bytes(Encoding.PEM) + private).decode()
 
@@ -87,12 +100,18 @@ def scheme(cluster: Cluster) -> str:
 
 
 def exporter_files(cluster: Cluster, host: Host) -> list[Resource]:
+    """Return the node exporter's certificate, key and web configuration. If monitoring is not protected, remove
+    them.
+    """
     if not password(cluster):
         return [FileReverted(path=path) for path in FILES]
+
     assert cluster.vault
     certified = cluster.vault.certified(host.name)
-    if not certified:  # this machine cannot issue one, and a run that would install it is refused
+    # This machine cannot issue the certificate. A run that would have to install it is refused elsewhere.
+    if not certified:
         return []
+
     contents = (*certified.identity, _web_configuration(cluster, {METRICS: password(cluster)}))
     return [
         File(path=path, content=content, mode="0640", group=USER, secret=True, reread_by=_READERS)
@@ -101,28 +120,38 @@ def exporter_files(cluster: Cluster, host: Host) -> list[Resource]:
 
 
 def prometheus_web(cluster: Cluster) -> str:
-    """The content of Prometheus' `--web.config.file`. The operator may log in to its page."""
+    """Return the content of Prometheus' `--web.config.file`. The `operator` user may log in to its web UI too."""
     assert cluster.vault
     return _web_configuration(cluster, {METRICS: password(cluster), OPERATOR: cluster.vault.passwords[OPERATOR]})
 
 
 def alertmanager_web(cluster: Cluster) -> str:
+    """Return the content of Alertmanager's `--web.config.file`. If monitoring is protected, `operator` may log in
+    too.
+    """
     operator = {OPERATOR: cluster.vault.passwords[OPERATOR]} if cluster.vault and password(cluster) else {}
     return _web_configuration(cluster, {ALERTS: alerts_password(cluster), **operator})
 
 
 def _web_configuration(cluster: Cluster, passwords: dict[str, str]) -> str:
+    """Return a web configuration that accepts these users and passwords, and uses TLS if monitoring is protected."""
     document = {
         **({"tls_server_config": {"cert_file": CERTIFICATE, "key_file": KEY}} if password(cluster) else {}),
         "basic_auth_users": {name: _bcrypt(f"{cluster.name} {name}", secret) for name, secret in passwords.items()},
     }
-    return json.dumps(document, indent=2) + "\n"  # which is valid YAML
+    # JSON is valid YAML.
+    return json.dumps(document, indent=2) + "\n"
 
 
 @functools.cache
 def _bcrypt(owner: str, generated_password: str) -> str:
-    """The salt is not random, so that every run writes the same file. A generated password needs no costly hash."""
-    import bcrypt  # only here: few commands need it
+    """Return the bcrypt hash of a password.
+
+    The salt is made from `owner`, so that every run writes the same file. The cost factor is the lowest, because a
+    generated password cannot be guessed.
+    """
+    # Imported late, because few commands need it.
+    import bcrypt
 
     salt = base64.b64encode(hashlib.sha256(owner.encode()).digest(), b"./")[:21] + b"."
     return bcrypt.hashpw(generated_password.encode(), b"$2b$04$" + salt).decode()

@@ -1,6 +1,10 @@
-"""Alertmanager on the hosts with the role monitoring, once the inventory has receivers.
+"""Installs and configures Alertmanager, which sends Prometheus' alerts to webhooks and by mail.
 
-Formats: "Configuration" and "HTTPS and authentication" of Alertmanager's documentation.
+It runs on the hosts with the role `monitoring`, but only if the inventory lists receivers for alerts. The functions
+here do not touch a host: they return resources, which describe its desired state, and shell commands that query
+Alertmanager there. `access.metrics_password(cluster)` is non-empty if monitoring is protected with TLS and passwords.
+
+For the file formats, see "Configuration" and "HTTPS and authentication" in Alertmanager's documentation.
 """
 
 from __future__ import annotations
@@ -32,7 +36,7 @@ _PRIVATE_FILES = (CONFIGURATION, WEB, MAIL_CA, GOSSIP, GOSSIP_IDENTITY)
 FILES = (*_PRIVATE_FILES, SCRIPT)
 
 INTEGRATIONS = {"webhook": "webhook", "email": "mail"}
-"""Alertmanager's names for the kinds of receivers, with ours."""
+"""Maps Alertmanager's name for each kind of receiver (an "integration") to mesosctl's name for it."""
 TEST_ALERT = "TestAlert"
 _SUBJECT = (
     "[{{ .Status | toUpper }}] {{ .CommonLabels.cluster }}: {{ if eq (len .Alerts) 1 }}"
@@ -45,6 +49,8 @@ _TEXT = (
 
 
 class AlertmanagerUnit(NamedTuple):
+    """The values that are filled into the templates of Alertmanager's systemd unit and start script."""
+
     cluster: str
     program: str
     folder: str
@@ -56,18 +62,20 @@ def runs_on(cluster: Cluster, host: Host) -> bool:
 
 
 def receivers(cluster: Cluster) -> dict[str, int]:
-    """The number of receivers of each kind in use, by Alertmanager's name for it."""
+    """Return the number of receivers of each kind in use, by Alertmanager's name for the kind."""
     alerts = cluster.settings(Monitoring).alerts
     counts = {"webhook": len(alerts.webhooks), "email": int(bool(alerts.mail))}
     return {integration: count for integration, count in counts.items() if count}
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources that install Alertmanager, write and validate its configuration, and start it."""
     settings = cluster.settings(Monitoring)
     program = programs.ALERTMANAGER.program(settings.alertmanager)
     amtool = f"{program.rpartition('/')[0]}/amtool"
     check = f"{amtool} check-config {CONFIGURATION}"
     unit = AlertmanagerUnit(cluster.name, program, settings.data_dir, _flags(cluster, host))
+
     return [
         *programs.installation(programs.ALERTMANAGER, settings.alertmanager, SERVICE, cluster, facts),
         Directory(path=FOLDER, mode="0750", group=access.USER),
@@ -80,20 +88,23 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def ask(cluster: Cluster, path: str, body: str = "") -> str:
-    """A sh command that prints the answer of the host's Alertmanager. With a body, the request is a POST."""
+    """Return a shell command that sends a request to the host's Alertmanager and prints the response.
+
+    With a body, the request is a POST.
+    """
     credential = basic(f'"{access.ALERTS}:$(<{configuration.ALERTS_PASSWORD})"')
     port = str(cluster.settings(Monitoring).alerts.port)
     return get("127.0.0.1", port, path, tls=bool(access.password(cluster)), credential=credential, body=body)
 
 
 def recent_errors(seconds: int) -> str:
-    """A sh command that prints the last errors of notifications in the host's journal, for `reason`."""
+    """Return a shell command that prints the latest notification errors in the journal, for `find_failure_reason`."""
     journal = f"journalctl --quiet --no-pager --output=cat --unit={SERVICE}.service --since=-{seconds}s 2>/dev/null"
     return f"{journal} | grep -a 'msg=.Notify.* err=' | tail -n 20"
 
 
 def reason(integration: str, errors: Sequence[str]) -> str:
-    """Why the last notification of a kind (`webhook`, `email`) has failed; "" if the log does not say."""
+    """Return why the last notification of a kind (`webhook` or `email`) failed, or "" if the log lines do not say."""
     for line in reversed(errors):
         if match := re.search(rf"{integration}\[\d+\](?:: notify retry canceled[^:]*: |.*? err=\")([^;]*)", line):
             return printable(match[1].removesuffix('"').replace('\\"', ""))
@@ -101,6 +112,11 @@ def reason(integration: str, errors: Sequence[str]) -> str:
 
 
 def _flags(cluster: Cluster, host: Host) -> tuple[str, ...]:
+    """Return Alertmanager's command-line flags.
+
+    If monitoring is not protected, Alertmanager listens only on loopback. Its clustering is turned off unless there are
+    several protected Alertmanagers.
+    """
     settings = cluster.settings(Monitoring)
     port, gossip_port = settings.alerts.port, settings.alerts.gossip_port
     flags = [
@@ -111,17 +127,20 @@ def _flags(cluster: Cluster, host: Host) -> tuple[str, ...]:
     ]
     if access.password(cluster):
         flags.append(f"--web.external-url=https://{endpoint(host.address, port)}")
+
     if not access.gossips(cluster):
         return (*flags, "--cluster.listen-address=")
+
     peers = (other for other in cluster.with_role(Role.MONITORING) if other.name != host.name)
     return (
         *flags,
         f"--cluster.tls-config={GOSSIP}",
         f"--cluster.listen-address=0.0.0.0:{gossip_port}",
-        # A busy peer that counts as gone causes duplicates, while one that is gone delays an alert by only 15 seconds.
+        # Be slow to declare a peer dead. Mistaking a busy peer for a dead one causes duplicate notifications, while
+        # waiting for a dead peer delays an alert by only 15 seconds.
         "--cluster.probe-timeout=3s",
         "--cluster.probe-interval=5s",
-        # It takes only an IP address, and otherwise uses that of the default route.
+        # This flag accepts only an IP address. Without it, Alertmanager advertises the address of the default route.
         f"--cluster.advertise-address={endpoint(host.address, gossip_port)}"
         if is_address(host.address)
         else "--cluster.allow-insecure-public-advertise-address-discovery",
@@ -130,16 +149,21 @@ def _flags(cluster: Cluster, host: Host) -> tuple[str, ...]:
 
 
 def _private_files(cluster: Cluster) -> list[Resource]:
+    """Return the configuration files, which only Alertmanager's group may read. Those that are not needed are
+    removed.
+    """
     mail = cluster.settings(Monitoring).alerts.mail
     contents = {CONFIGURATION: _yaml(_configuration(cluster)), WEB: access.alertmanager_web(cluster)}
     if mail and mail.ca:
         contents[MAIL_CA] = mail.ca
+
     if access.gossips(cluster):
         identity = {"cert_file": GOSSIP_IDENTITY, "key_file": GOSSIP_IDENTITY}
         server = {**identity, "client_ca_file": GOSSIP_IDENTITY, "client_auth_type": "RequireAndVerifyClientCert"}
         client = {**identity, "ca_file": GOSSIP_IDENTITY, "server_name": access.GOSSIP_NAME}
         contents[GOSSIP] = _yaml({"tls_server_config": server, "tls_client_config": client})
         contents[GOSSIP_IDENTITY] = access.gossip_identity(cluster)
+
     return [
         File(path=path, content=contents[path], mode="0640", group=access.USER, secret=True, notify=(SERVICE,))
         if path in contents
@@ -149,12 +173,14 @@ def _private_files(cluster: Cluster) -> list[Resource]:
 
 
 def _configuration(cluster: Cluster) -> dict[str, Any]:
+    """Return the content of alertmanager.yml, which sends every alert to all receivers."""
     alerts = cluster.settings(Monitoring).alerts
     receiver = {
         "name": "mesosctl",
         "webhook_configs": [_webhook(cluster, url.reveal()) for url in alerts.webhooks],
         "email_configs": [_mail(alerts.mail)] if alerts.mail else [],
     }
+
     route = {
         "receiver": receiver["name"],
         "group_by": ["cluster", "alertname"],
@@ -163,12 +189,16 @@ def _configuration(cluster: Cluster) -> dict[str, Any]:
         "repeat_interval": f"{alerts.repeat}h",
         "routes": [{"matchers": [f"alertname={TEST_ALERT}"], "group_by": ["..."], "group_wait": "1s"}],
     }
-    # Only the test alert depends on this timeout: Prometheus says when its alerts end.
+
+    # Only the test alert depends on this timeout. For all other alerts, Prometheus says when they end.
     return {"global": {"resolve_timeout": "1m"}, "route": route, "receivers": [receiver]}
 
 
 def _webhook(cluster: Cluster, url: str) -> dict[str, Any]:
-    """The proxy is chosen here, because Alertmanager before 0.26 knows no exceptions."""
+    """Return the `webhook_config` for a URL.
+
+    This function decides whether the URL needs the proxy, because Alertmanager before 0.26 has no `no_proxy` setting.
+    """
     target = urlsplit(url)
     proxy = cluster.proxy.https if target.scheme == "https" else cluster.proxy.http
     webhook: dict[str, Any] = {"url": url, "send_resolved": True}
@@ -182,7 +212,8 @@ def _mail(mail: Mail) -> dict[str, Any]:
         "to": ", ".join(mail.to),
         "from": mail.sender,
         "smarthost": mail.server,
-        "require_tls": mail.tls and not mail.server.endswith(":465"),  # it means STARTTLS
+        # `require_tls` means STARTTLS, which port 465 does not use: it has TLS from the start.
+        "require_tls": mail.tls and not mail.server.endswith(":465"),
         **({"auth_username": mail.username, "auth_password": mail.password.reveal()} if mail.password else {}),
         **({"tls_config": {"ca_file": MAIL_CA}} if mail.ca else {}),
         "send_resolved": True,
@@ -193,6 +224,7 @@ def _mail(mail: Mail) -> dict[str, Any]:
 
 
 def _yaml(document: dict[str, Any]) -> str:
-    import yaml  # not JSON, whose escapes for characters beyond U+FFFF Alertmanager refuses
+    # JSON would not do here: Alertmanager rejects JSON's escapes for characters beyond U+FFFF.
+    import yaml
 
     return yaml.safe_dump(document, sort_keys=False)

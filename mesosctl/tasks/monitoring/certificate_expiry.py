@@ -1,4 +1,10 @@
-"""When certificates expire: those that hosts have installed, and the authority that has signed them."""
+"""Finds out when a cluster's certificates expire, and turns that into warnings with advice on renewing them.
+
+There are three kinds: a host's own certificate (`HOST`), the CA that has signed it (`AUTHORITY`), and the certificates
+that the ingress serves (`INGRESS`). For `mesosctl status`, `build_certificate_query` makes a host print the
+certificates that it has installed, `parse_certificate_answers` parses them, and `report_expiring_certificates` reports
+those that expire soon.
+"""
 
 from __future__ import annotations
 
@@ -21,14 +27,20 @@ for _file in /etc/mesos-ingress/*.pem; do
 		sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p' "$_file"; }} | base64 -w 0)"
 done
 """
+"""Shell commands that print the certificates of the ingress. Each answer begins with the word `INGRESS`."""
 _PEM = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 
 
 def question(cluster: Cluster) -> str:
-    """Shell commands that tell `certificates`: the host's own, then its authorities. No key leaves the host."""
+    """Return shell commands that print a host's certificate chains in base64, each under the key `certificates`.
+
+    Only the certificates are copied from the files, so no private key leaves the host. The shell function `tell`, which
+    prints a key and a value, is defined by the surrounding script.
+    """
     of_ingress = _OF_INGRESS if cluster.with_role(Role.INGRESS) else ""
     if not cluster.mesos.tls:
         return of_ingress
+
     directory = configuration_directory(cluster)
     pairs = (
         (f"{directory}/certificate.pem", f"{directory}/ca.pem"),
@@ -42,25 +54,29 @@ def question(cluster: Cluster) -> str:
 
 
 def read(answers: Iterable[str]) -> tuple[Expiry, ...]:
-    """The earliest expiry of each kind in the answers to `question`."""
+    """Return the earliest expiry of each kind in a host's answers to `build_certificate_query`."""
     return expiries(base64.b64decode(answer).decode(errors="replace") for answer in answers)
 
 
 def declared(cluster: Cluster, host: Host) -> tuple[Expiry, ...]:
-    """When the certificate ends that `bootstrap` gives a host, and its authority."""
+    """Return the expiries of the certificate that `bootstrap` would install on a host, and of its CA."""
     authorities = (cluster.mesos.tls and cluster.mesos.tls.ca) or ""
     return expiries([host.certificate + authorities] if host.certificate else [])
 
 
 def expiries(chains: Iterable[str]) -> tuple[Expiry, ...]:
-    """The earliest expiry of each kind. A chain is a host's certificate followed by authorities, as PEM."""
+    """Return the earliest expiry of each kind. A chain is a host's certificate followed by CA certificates, as PEM."""
     ends = sorted((expiry for chain in chains for expiry in _of_chain(chain)), key=lambda expiry: -expiry.until)
     earliest = {expiry.kind: expiry for expiry in ends}
     return tuple(earliest[kind] for kind in (HOST, AUTHORITY, INGRESS) if kind in earliest)
 
 
 def _of_chain(chain: str) -> Iterator[Expiry]:
-    """Authorities that have not signed the host's certificate do not count: bundles keep expired ones."""
+    """Yield the expiry of a chain's first certificate and, unless it is the ingress', of each CA above it.
+
+    CAs that have not signed the certificate, directly or indirectly, are ignored, because CA bundles often keep expired
+    ones.
+    """
     from cryptography import x509
 
     certificates = []
@@ -69,11 +85,14 @@ def _of_chain(chain: str) -> Iterator[Expiry]:
             certificates.append(x509.load_pem_x509_certificate(pem.encode()))
     if not certificates:
         return
+
     signed, *others = certificates
     if chain.startswith(INGRESS):
         yield Expiry(INGRESS, int(signed.not_valid_after_utc.timestamp()))
         return
     yield Expiry(HOST, int(signed.not_valid_after_utc.timestamp()))
+
+    # Walk up the chain. If a CA has several certificates, the one that lasts longest counts.
     while issuers := [certificate for certificate in others if certificate.subject == signed.issuer]:
         others = [certificate for certificate in others if certificate not in issuers]
         signed = max(issuers, key=lambda certificate: certificate.not_valid_after_utc)
@@ -81,7 +100,10 @@ def _of_chain(chain: str) -> Iterator[Expiry]:
 
 
 def notices(cluster: Cluster, of_host: Mapping[str, Iterable[Expiry]], now: datetime | None = None) -> list[Problem]:
-    """One for each kind of certificate that ends within `NOTICE` on any host; the authority comes first."""
+    """Return a problem for each kind of certificate that expires soon on any host, beginning with the CA.
+
+    The problem is a warning, or an error once the certificate has expired.
+    """
     return [
         Problem(
             "authority" if ending.kind == AUTHORITY else "certificate",
@@ -95,7 +117,11 @@ def notices(cluster: Cluster, of_host: Mapping[str, Iterable[Expiry]], now: date
 
 
 def renewal(cluster: Cluster, expired: set[str]) -> str:
-    """The commands that renew certificates. A restarted ZooKeeper server would reject peers with expired ones."""
+    """Return the commands with which the operator renews the hosts' certificates.
+
+    `expired` names the hosts whose certificates have already expired. If a ZooKeeper server is among them, the whole
+    cluster has to be stopped first, because a restarted server would reject peers with expired certificates.
+    """
     servers = {host.name for host in cluster.with_role(Role.ZOOKEEPER)}
     if zookeeper_tls.is_declared(cluster) and len(servers) > 1 and servers & expired:
         return "mesosctl stop-cluster && mesosctl bootstrap && mesosctl start-cluster"

@@ -1,4 +1,9 @@
-"""Monitoring as a component: its place in the cluster, and Prometheus' reports about its targets and alerts."""
+"""Monitoring as a component that mesosctl manages: its status, and what to remove on a reset.
+
+`COMPONENT`, at the end of the file, hands this to the rest of mesosctl. Most of the module serves `mesosctl status` and
+`doctor`, in three steps. `ask` returns the shell commands that query Prometheus and Alertmanager on one host. `read`
+parses their output into a `PrometheusState`. `judge` combines the states of all monitoring hosts into `Monitored`.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +31,7 @@ QUESTIONS = {
     "prometheus_down": "query?query=count(up==0)",
     "prometheus_alerts": "alerts",
 }
-"""Paths of Prometheus' API, by the names that the host gives their answers."""
+"""The paths below /api/v1/ that are requested from Prometheus, by the key under which the host prints each response."""
 
 
 @frozen(kw_only=True)
@@ -37,13 +42,13 @@ class PrometheusState:
     targets: int = 0
     """Number of targets that it reads metrics from."""
     down: int = 0
-    """Targets that do not answer."""
+    """The number of targets that do not answer."""
     alerts: tuple[str, ...] = ()
     """Names of the firing alerts."""
     alertmanager: bool | None = None
-    """Whether the host's Alertmanager is ready; None without receivers."""
+    """Whether the host's Alertmanager is ready. None if there is no Alertmanager, because alerts have no receivers."""
     undelivered: tuple[str, ...] = ()
-    """For each kind of receiver that it has failed to reach in the last two minutes, the kind and the reason."""
+    """A text "KIND: REASON" for each kind of receiver that Alertmanager has failed to reach in the last two minutes."""
 
     @property
     def state(self) -> RoleState:
@@ -52,12 +57,15 @@ class PrometheusState:
 
 @frozen(kw_only=True)
 class Monitored:
-    """The verdict on monitoring. Problems that Prometheus finds in the cluster do not count as its own."""
+    """The health of monitoring on all hosts together.
+
+    Firing alerts and targets that are down do not make it unhealthy, because they are problems of the cluster.
+    """
 
     missing: tuple[str, ...]
     """Hosts whose Prometheus does not answer."""
     address: str
-    """Address of the first one that responds, "" if none does."""
+    """The URL of the first Prometheus that responds, or "" if none does."""
     targets: int = 0
     down: int = 0
     alerts: tuple[str, ...] = ()
@@ -70,6 +78,7 @@ class Monitored:
         return not self.missing and not self.undelivering
 
     def describe(self, unasked: frozenset[str]) -> Description:
+        """Return the summary that `mesosctl status` prints."""
         if not self.address:
             return Description("not ready", level="bad", missing=self.missing)
         delivery = [f"alerts go to {plural(self.receivers, 'receiver')}"] if self.receivers else []
@@ -85,10 +94,15 @@ class Monitored:
 
 
 def ask(cluster: Cluster, host: Host) -> str:
+    """Return the shell commands that query a host's Prometheus and Alertmanager, and print the responses for `read`.
+
+    The shell function `tell` and the variable `$n` are defined in inspection/status.sh.
+    """
     questions = ((key, configuration.ask_prometheus(cluster, f"/api/v1/{path}")) for key, path in QUESTIONS.items())
     script = "".join(f'tell {key} "$({question} | tail -n 1)"\n' for key, question in questions)
     if not alertmanager.runs_on(cluster, host):
         return script
+
     failures = configuration.ask_prometheus(cluster, "/api/v1/query?query=mesosctl:failed_notifications!=0")
     return script + (
         f'tell alertmanager "{host.name} $({alertmanager.ask(cluster, "/-/ready")} | head -n 1)"\n'
@@ -98,6 +112,7 @@ def ask(cluster: Cluster, host: Host) -> str:
 
 
 def read(answer: PrintedValues) -> PrometheusState:
+    """Parse the output of the commands from `ask`."""
     targets, down, alerts = (_data(answer.first(key)) for key in QUESTIONS)
     firing = [alert["labels"]["alertname"] for alert in alerts.get("alerts", ()) if alert["state"] == "firing"]
     host, _, status_line = answer.first("alertmanager").partition(" ")
@@ -112,6 +127,7 @@ def read(answer: PrintedValues) -> PrometheusState:
 
 
 def _undelivered(answer: PrintedValues, host: str) -> Iterator[str]:
+    """Yield "KIND: REASON" for each kind of receiver that this host's Alertmanager fails to reach."""
     samples = _data(answer.first("alertmanager_failures")).get("result", ())
     failing = {(sample["metric"]["host"], sample["metric"]["integration"]) for sample in samples}
     for integration, kind in alertmanager.INTEGRATIONS.items():
@@ -120,6 +136,7 @@ def _undelivered(answer: PrintedValues, host: str) -> Iterator[str]:
 
 
 def problems(state: PrometheusState) -> Iterator[Problem]:
+    """Yield the problems that keep a host from sending alerts. The caller fills in the host's name."""
     if state.alertmanager is False and state.ready:
         yield Problem(
             UNDELIVERED,
@@ -134,7 +151,7 @@ def problems(state: PrometheusState) -> Iterator[Problem]:
 
 
 def _data(text: str) -> dict[str, Any]:
-    """The data of an answer, empty if it is not valid."""
+    """Return the field `data` of a response from Prometheus' API, or an empty dictionary if it is not JSON."""
     try:
         document = json.loads(text)
     except ValueError:
@@ -143,19 +160,25 @@ def _data(text: str) -> dict[str, Any]:
 
 
 def _number(data: dict[str, Any]) -> int:
-    """The result of a query for one number, or 0 if nothing was counted."""
+    """Return the result of a `count(...)` query, or 0 if nothing was counted."""
     return int(data["result"][0]["value"][1]) if data.get("result") else 0
 
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Monitored | None:
+    """Combine the states of all monitoring hosts. Return None if there are none, or if not all of them were queried.
+
+    The targets and alerts are those of the first Prometheus that is ready.
+    """
     statuses = asked(cluster, Role.MONITORING, hosts)
     if not statuses:
         return None
+
     standings = {name: status.standings.get(Role.MONITORING) for name, status in statuses.items()}
     ready = {name: state for name, state in standings.items() if isinstance(state, PrometheusState) and state.ready}
     missing = tuple(name for name in statuses if name not in ready)
     if not ready:
         return Monitored(missing=missing, address="")
+
     name, first = next(iter(ready.items()))
     return Monitored(
         missing=missing,
@@ -173,6 +196,7 @@ def address(cluster: Cluster, host: Host) -> str:
 
 
 def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the unpacked releases and the directories that `mesosctl reset` removes too."""
     return [
         *(
             Archive(source=Path(), sha256="", path=software.home)
@@ -189,11 +213,13 @@ COMPONENT = Component(
     title="Monitoring",
     stage="monitoring",
     group="monitoring",
-    removed_by=(),  # Ansible applies its role to every host
+    # This can be empty, because Ansible applies the monitoring role to every host anyway.
+    removed_by=(),
     folders=lambda cluster, host: Folders(data=(cluster.settings(Monitoring).data_dir,)),
     entries=Entries(data=programs.DATA_ENTRIES),
     memory_mb=lambda cluster: 512,
-    log=lambda cluster: "/dev/null",  # the journal has everything
+    # There is no log file: everything goes to the journal.
+    log=lambda cluster: "/dev/null",
     address=address,
     leftovers=_leftovers,
     probe=Probe(

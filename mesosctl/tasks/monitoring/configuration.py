@@ -1,6 +1,10 @@
-"""Prometheus' configuration: its targets and alert rules.
+"""Builds Prometheus' configuration files: its scrape jobs, its alert rules, and the passwords that the jobs need.
 
-Formats: "Configuration" and "Alerting rules" of Prometheus' documentation.
+The named tuples here hold the values for the templates of prometheus.yml and rules.yml. For those formats, see
+"Configuration" and "Alerting rules" in Prometheus' documentation.
+
+`access.metrics_password(cluster)` is non-empty if monitoring is protected with TLS and passwords. "Bundled" refers to
+mesosctl's own implementation of Mesos and Marathon, which unlike Apache Mesos serves metrics in Prometheus' format.
 """
 
 from __future__ import annotations
@@ -40,7 +44,7 @@ FILES = (CONFIGURATION, RULES, *SECRET_FILES)
 
 SERVICE, ALERTMANAGER = "mesos-prometheus", "mesos-alertmanager"
 LEAST_FREE_MB = 500
-"""With less room than this, logs and snapshots soon no longer fit."""
+"""The free disk space below which an alert fires. With less than this, logs and snapshots soon no longer fit."""
 
 
 class ScrapeTarget(NamedTuple):
@@ -49,49 +53,56 @@ class ScrapeTarget(NamedTuple):
 
 
 class Job(NamedTuple):
-    """Targets with the same settings."""
+    """A scrape job: a group of targets that Prometheus reads with the same settings."""
 
     name: str
     targets: tuple[ScrapeTarget, ...]
     path: str = "/metrics"
     tls: bool = False
     ca: str = ""
-    """The path of the certificates by which targets are verified, "" if they are not."""
+    """The path of the CA certificates with which the targets are verified, or "" if they are not verified."""
     username: str = ""
     password: str = ""
     """The path of the file with the password."""
 
 
 class PrometheusConfiguration(NamedTuple):
+    """The values for the template of prometheus.yml."""
+
     cluster: str
     alertmanagers: tuple[str, ...]
+    """The external Alertmanagers that the inventory lists."""
     jobs: tuple[Job, ...]
     own_alertmanagers: Job | None
+    """The Alertmanagers that mesosctl runs, or None if there are none."""
 
 
 class Rules(NamedTuple):
-    """The figures of the cluster that the alert rules compare with."""
+    """The values for the template of rules.yml, mostly the expected numbers that the alert rules compare against."""
 
     zookeepers: int
     majority: int
     masters: int
     agents: int
     marathon: str
-    """The name of its framework, "" without a Marathon."""
+    """The name of Marathon's Mesos framework, or "" if the cluster has no Marathon."""
     bundled: int
+    """1 if the masters and agents are the bundled ones, otherwise 0."""
     least_free_bytes: int
     notice_days: int
+    """How many days before a certificate expires an alert fires."""
     sends_alerts: bool
     workload_alerts: tuple[WorkloadAlert, ...]
 
 
 def files(cluster: Cluster, host: Host) -> list[Resource]:
-    """The files that Prometheus reads. Passwords that it no longer needs are removed."""
+    """Return all files that a host's Prometheus reads. Secret files that it no longer needs are removed."""
     settings, notify = cluster.settings(Monitoring), (SERVICE,)
     own = _of_alertmanagers(cluster, host) if settings.alerts.has_receivers else None
     jobs = (*_jobs(cluster), *([own] if own else []))
     configuration = PrometheusConfiguration(cluster.name, settings.alertmanagers, jobs, own)
     secrets = _secrets(cluster, jobs)
+
     return [
         *(
             File(path=path, content=secrets[path], mode="0640", group=USER, secret=True, reread_by=(SERVICE,))
@@ -106,6 +117,7 @@ def files(cluster: Cluster, host: Host) -> list[Resource]:
 
 @once_per_cluster
 def _jobs(cluster: Cluster) -> tuple[Job, ...]:
+    """Return the jobs that are the same for every Prometheus: node exporters, Prometheus itself, Mesos and Marathon."""
     settings = cluster.settings(Monitoring)
     servers = cluster.with_role(Role.MONITORING)
     secured = {"ca": CA, "username": METRICS, "password": METRICS_PASSWORD} if access.password(cluster) else {}
@@ -118,14 +130,21 @@ def _jobs(cluster: Cluster) -> tuple[Job, ...]:
 
 
 def _job(name: str, hosts: Sequence[Host], url: str, path: str = "/metrics", **secured: str) -> Job:
-    """`url` is that of one host; the others differ only in the address."""
+    """Return a job that scrapes `hosts`. Only the scheme and the port of `url` are used.
+
+    `secured` sets the fields `ca`, `username` and `password` of the job.
+    """
     scheme, port = url.partition(":")[0], int(url.rpartition(":")[2])
     targets = tuple(ScrapeTarget(host.name, endpoint(host.address, port)) for host in hosts)
     return Job(name, targets, path, tls=scheme == "https", **secured)
 
 
 def _of_alertmanagers(cluster: Cluster, host: Host) -> Job:
-    """Those that a host's Prometheus sends its alerts to: all of them, unless they listen on loopback only."""
+    """Return the job for the Alertmanagers to which a host's Prometheus sends its alerts.
+
+    With protected monitoring, these are all Alertmanagers. Otherwise they listen only on loopback, so it is just the
+    one on the same host.
+    """
     port, login = cluster.settings(Monitoring).alerts.port, {"username": access.ALERTS, "password": ALERTS_PASSWORD}
     if access.password(cluster):
         return _job(ALERTMANAGER, cluster.with_role(Role.MONITORING), f"https://:{port}", ca=CA, **login)
@@ -134,14 +153,17 @@ def _of_alertmanagers(cluster: Cluster, host: Host) -> Job:
 
 
 def _of_mesos(cluster: Cluster) -> Iterator[Job]:
+    """Yield a job for the masters and a job for the agents, if they are the bundled ones."""
     if not cluster.can(Capability.PROMETHEUS_METRICS):
         return  # Apache's programs have no metrics for Prometheus
+
     for name, role, flags_of, address in (
         (mesos.MASTER, Role.MASTER, master_flags, mesos.master_address),
         (mesos.AGENT, Role.AGENT, agent_flags, mesos.agent_address),
     ):
         if not (hosts := cluster.with_role(role)):
             continue
+
         secured = {"ca": CA} if cluster.mesos.tls and cluster.mesos.tls.ca else {}
         is_asked = flags_of(cluster, hosts[0]).get("authenticate_http_readonly") == "true"
         if is_asked and (credential := _mesos_credential(cluster)):
@@ -150,6 +172,7 @@ def _of_mesos(cluster: Cluster) -> Iterator[Job]:
 
 
 def _of_marathon(cluster: Cluster) -> Iterator[Job]:
+    """Yield the job for Marathon, if the cluster has one."""
     if hosts := cluster.with_role(Role.MARATHON):
         credential = _marathon_credential(cluster)
         secured = {"username": credential[0], "password": MARATHON_PASSWORD} if credential else {}
@@ -160,18 +183,23 @@ def _of_marathon(cluster: Cluster) -> Iterator[Job]:
 
 
 def _mesos_credential(cluster: Cluster) -> tuple[str, str] | None:
-    """Name and password. Only a secured cluster has a login that can do nothing but read metrics."""
+    """Return the user name and password with which Prometheus reads Mesos' metrics, or None.
+
+    Only a secured cluster has an account that can do nothing but read metrics. Other clusters use an operator's
+    credential.
+    """
     operator = security.operator(cluster)
     return logins.metrics_credential(cluster) or (operator and (operator[0], operator[1].reveal()))
 
 
 def _marathon_credential(cluster: Cluster) -> tuple[str, str] | None:
+    """Return the user name and password with which Prometheus reads Marathon's metrics, or None if it needs none."""
     username, colon, password = cluster.marathon.flags.get("http_credentials", "").partition(":")
     return (logins.metrics_credential(cluster) or (username, password)) if colon else None
 
 
 def _secrets(cluster: Cluster, jobs: Sequence[Job]) -> dict[str, str]:
-    """The files that the jobs name, with their content."""
+    """Return the content of each password and CA file that the jobs refer to, and of the web configuration, by path."""
     of_mesos, of_marathon, tls = _mesos_credential(cluster), _marathon_credential(cluster), cluster.mesos.tls
     contents = {
         MESOS_PASSWORD: of_mesos[1] if of_mesos else "",
@@ -180,6 +208,7 @@ def _secrets(cluster: Cluster, jobs: Sequence[Job]) -> dict[str, str]:
         METRICS_PASSWORD: access.password(cluster),
         ALERTS_PASSWORD: access.alerts_password(cluster),
     }
+
     named = {path for job in jobs for path in (job.password, job.ca)}
     web = {WEB: access.prometheus_web(cluster)} if access.password(cluster) else {}
     return {path: content for path, content in contents.items() if path in named} | web
@@ -204,6 +233,6 @@ def _rules(cluster: Cluster) -> Rules:
 
 
 def ask_prometheus(cluster: Cluster, path: str) -> str:
-    """A sh command that prints the answer of the host's Prometheus."""
+    """Return a shell command that requests `path` from the host's Prometheus and prints the response."""
     credential = basic(f'"{METRICS}:$(<{METRICS_PASSWORD})"') if access.password(cluster) else ""
     return get("127.0.0.1", str(cluster.settings(Monitoring).port), path, tls=bool(credential), credential=credential)

@@ -1,4 +1,9 @@
-"""The programs of monitoring: where they come from, and what their services have in common."""
+"""What Prometheus, Alertmanager and the node exporter have in common: their installation and their systemd services.
+
+Each program comes from a Debian or Ubuntu package, unless the inventory names a release tarball for it. `refusals`
+reports the hosts on which that cannot work. The other functions return resources, which describe a host's desired
+state.
+"""
 
 from __future__ import annotations
 
@@ -18,11 +23,11 @@ from mesosctl.templates import render
 from mesosctl.templates.filters import sh
 
 TEXTFILES = "/var/lib/mesos-node-exporter"
-"""Files with metrics, which the node exporter adds to its own."""
+"""The directory of the node exporter's textfile collector. It exports the metrics in these files along with its own."""
 ALERTMANAGER_DATA = "mesos-alertmanager"
-"""Silences and the record of sent alerts, in `monitoring.data_dir`."""
+"""The subdirectory of `monitoring.data_dir` in which Alertmanager keeps its silences and its log of sent alerts."""
 _BLOCK = "0" + "?" * 25
-"""Prometheus names a block of metrics by a ULID."""
+"""A glob pattern for the directory of a block of metrics, which Prometheus names with a ULID."""
 DATA_ENTRIES = (
     f"{_BLOCK}/+meta.json",
     f"{_BLOCK}.tmp*/",
@@ -33,19 +38,21 @@ DATA_ENTRIES = (
     "queries.active",
     f"{ALERTMANAGER_DATA}/",
 )
+"""Patterns for the entries that Prometheus and Alertmanager create in `monitoring.data_dir`."""
 
 
 class Software(NamedTuple):
     """A program of Prometheus, from a Debian package or from a release."""
 
     package: str
-    """Its program has the same name."""
+    """The name of the Debian package, and of the executable in it."""
     home: str
     """Where a release is unpacked."""
     released: str
-    """The program's name in a release."""
+    """The name of the executable in a release tarball."""
 
     def program(self, tarball: Tarball | None) -> str:
+        """Return the path of the executable, which depends on whether it is installed from a tarball."""
         return f"{self.home}/{self.released}" if tarball else f"/usr/bin/{self.package}"
 
 
@@ -55,8 +62,15 @@ ALERTMANAGER = Software("prometheus-alertmanager", "/opt/alertmanager", "alertma
 
 
 def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
+    """Yield the problems that prevent monitoring from being installed on a host.
+
+    A host needs systemd. For each program without a tarball in the inventory, it also needs an apt package that is new
+    enough for the TLS and passwords that the cluster uses.
+    """
     if not cluster.with_role(Role.MONITORING):
         return
+
+    # A program without a tarball has to come from apt.
     declared = cluster.settings(Monitoring)
     releases = {"monitoring.node_exporter": declared.node_exporter}
     if host.has(Role.MONITORING):
@@ -72,6 +86,7 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
             f"there are no packages of Prometheus for {facts.os_id or 'this system'}",
             f"set these in the inventory: {' and '.join(missing)}, each with location and sha256",
         )
+
     if access.password(cluster) and not declared.node_exporter and is_before(facts, debian=11, ubuntu=22):
         yield Problem(
             "monitoring-package",
@@ -79,6 +94,7 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
             f"the node exporter of {facts.os_id} {facts.os_version} has no TLS",
             "set monitoring.node_exporter and monitoring.prometheus to newer releases",
         )
+
     # Logins came with version 0.22, and TLS between Alertmanagers with 0.24.
     is_too_old = is_before(facts, debian=12, ubuntu=23 if access.gossips(cluster) else 22)
     if sends_alerts and not declared.alertmanager and is_too_old:
@@ -88,6 +104,7 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
             f"the Alertmanager of {facts.os_id} {facts.os_version} is too old to be protected",
             "set monitoring.alertmanager to a release of version 0.24 or newer",
         )
+
     if facts.init != "systemd":
         yield Problem(
             "monitoring-systemd",
@@ -98,6 +115,10 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
 
 
 def is_before(facts: Facts, **releases: int) -> bool:
+    """Return whether the host's OS is older than the major version given for it, as in `debian=12, ubuntu=22`.
+
+    The result is False for a system that is not listed.
+    """
     release = facts.os_version.partition(".")[0]
     return release.isdigit() and int(release) < releases.get(facts.os_id, 0)
 
@@ -105,15 +126,22 @@ def is_before(facts: Facts, **releases: int) -> bool:
 def installation(
     software: Software, tarball: Tarball | None, service: str, cluster: Cluster, facts: Facts
 ) -> list[Resource]:
+    """Return the resources that install a program from its tarball, or else from its apt package.
+
+    `service` is mesosctl's service for the program, which restarts when the program changes.
+    """
     if tarball:
         source = archive_file(cluster, tarball)
         return [Archive(source=source, sha256=tarball.sha256, path=software.home, notify=(service,))]
+
     if facts.package_manager != "apt":
         return []
+
     package = sh(software.package)
     return [
         Packages(names=(software.package,), manager="apt", proxy=environment(cluster), notify=(service,)),
-        # Debian starts a service when it installs it, with its own settings, on a port that may be ours.
+        # Debian starts the package's own service on installation, with default settings and possibly on our port. It is
+        # disabled only if mesosctl has installed the package.
         Command(
             name=f"{package} disabled in favour of {service}",
             check=f"! recorded 'package {package}' || ! systemctl is-enabled --quiet {package}",
@@ -127,9 +155,11 @@ def unit_path(service: str) -> str:
 
 
 def unit_file(service: str, unit: NamedTuple) -> File:
+    """Return a service's systemd unit file, rendered from its template with the values in `unit`."""
     path = unit_path(service)
     return File(path=path, content=render(path[1:], unit), notify=(service,))
 
 
 def ready_service(name: str, question: str, status: int, facts: Facts) -> Service:
+    """Return a service that is ready once the shell command `question` prints an HTTP response with this status."""
     return Service(name=name, manager=facts.init, ready=f"{question} | grep -q '^HTTP/.* {status} '")

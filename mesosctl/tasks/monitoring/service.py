@@ -1,10 +1,12 @@
-"""Prometheus and Alertmanager on the hosts with the role monitoring, and a node exporter on every host.
+"""Installs Prometheus and Alertmanager on the hosts with the role `monitoring`, and a node exporter on every host.
 
-The bundled masters, agents and Marathon export their metrics themselves. Apache's masters and agents do not, and
-neither does Debian's ZooKeeper, whose package lacks the Prometheus provider. A small service queries them and writes
-the answers for the node exporter ("Textfile Collector" of its documentation), so no ZooKeeper server has to restart.
+The functions here do not touch a host. They return resources, which describe its desired state. All services have names
+that begin with `mesos-`, so that an existing Prometheus is left alone.
 
-The services have their own names, so that an existing Prometheus is not touched.
+mesosctl's own masters, agents and Marathon export metrics for Prometheus themselves. Apache's masters and agents do
+not, and neither does Debian's ZooKeeper, whose package lacks the Prometheus provider. For those, the small service
+`mesos-metrics` polls them and writes the results into a file for the node exporter (see "Textfile Collector" in its
+documentation). This way no ZooKeeper server has to restart.
 """
 
 from __future__ import annotations
@@ -57,21 +59,29 @@ SCRIPT = f"/usr/local/sbin/{ASKER}"
 
 
 class PrometheusUnit(NamedTuple):
+    """The values for the systemd unit templates of Prometheus, the node exporter and `mesos-metrics`."""
+
     cluster: str
     program: str
     port: int = 0
     folder: str = ""
-    """Of the metrics that it keeps or reads."""
+    """The directory in which the program stores metrics, or from which it reads them."""
     days: int = 0
+    """How many days Prometheus keeps metrics."""
     mounts_flag: str = ""
+    """The name of the node exporter's flag for excluding mount points, or "" to leave that flag out."""
     web: str = ""
-    """The flag for TLS and logins, with its file."""
+    """The whole flag that points to the web configuration for TLS and passwords, or "" if there is none."""
     services: tuple[str, ...] = ()
-    """Those whose state is reported, besides `mesos-*`."""
+    """The systemd services whose state the node exporter reports, in addition to `mesos-*`."""
 
 
 class Questions(NamedTuple):
-    """Commands that print the answers of the host's services."""
+    """The shell commands with which `mesos-metrics` polls a host's services, and the folder for its results.
+
+    `srvr` and `mntr` send these commands to ZooKeeper. `snapshots` fetch `/metrics/snapshot` from Apache's master and
+    agent.
+    """
 
     srvr: str
     mntr: str
@@ -80,6 +90,9 @@ class Questions(NamedTuple):
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources of each monitoring service that a host should run, and remove those that it no longer
+    should.
+    """
     monitored = bool(cluster.with_role(Role.MONITORING))
     desired: list[Resource] = []
     for service, is_expected, of_service, files in (
@@ -97,6 +110,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources that install and start the node exporter, with TLS and a password if monitoring is
+    protected.
+    """
     settings = cluster.settings(Monitoring)
     unit = PrometheusUnit(cluster.name, EXPORTER.program(settings.node_exporter), settings.node_port, TEXTFILES)
     unit = unit._replace(services=(ZOOKEEPER.service, MARATHON.service))  # the template adds those named mesos-*
@@ -104,7 +120,8 @@ def _node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]
         unit = unit._replace(mounts_flag=_mounts_flag(facts))
     if access.password(cluster):
         unit = unit._replace(web=f"{_web_flag(settings.node_exporter, facts)}={access.EXPORTER_WEB}")
-    # Only Prometheus has the password, so an exporter that asks for it is ready.
+
+    # Only Prometheus has the password, so a protected exporter counts as ready when it answers 401.
     question = get("127.0.0.1", str(settings.node_port), "/", tls=bool(unit.web))
     return [
         *installation(EXPORTER, settings.node_exporter, NODE_EXPORTER, cluster, facts),
@@ -118,18 +135,25 @@ def _node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]
 
 
 def _mounts_flag(facts: Facts) -> str:
-    """The flag that overrides Debian's build, which leaves out disks below /mnt and /media. Version 1.2 renamed it."""
+    """Return the name of the node exporter's flag for excluding mount points. Version 1.2 renamed it.
+
+    The flag is needed to override the default of Debian's build, which leaves out disks below /mnt and /media.
+    """
     return "ignored-mount-points" if is_before(facts, debian=12, ubuntu=22) else "mount-points-exclude"
 
 
 def _web_flag(tarball: Tarball | None, facts: Facts) -> str:
-    """Version 1.5 of the node exporter renamed it."""
+    """Return the name of the node exporter's flag for its web configuration. Version 1.5 renamed it."""
     is_old = re.search(r"exporter-1\.[0-4]\.", tarball.location) if tarball else is_before(facts, debian=12, ubuntu=23)
     return "--web.config" if is_old else "--web.config.file"
 
 
 def _certificate_metrics(cluster: Cluster, host: Host) -> Resource:
-    """When the certificates end that the same run installs. A host that misses a renewal keeps the old dates."""
+    """Return the file of metrics that says when the host's certificate and its CA expire.
+
+    The dates are those of the certificates that the same run installs. So a host that misses a renewal keeps reporting
+    the old dates.
+    """
     expiries = certificate_expiry.declared(cluster, host)
     if not expiries:
         return FileReverted(path=CERTIFICATES)
@@ -140,6 +164,7 @@ def _certificate_metrics(cluster: Cluster, host: Host) -> Resource:
 
 
 def _asker(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources of the service `mesos-metrics`: its script, its unit, and the running service."""
     questions = _questions(cluster, host)
     assert questions
     return [
@@ -150,25 +175,29 @@ def _asker(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _questions(cluster: Cluster, host: Host) -> Questions | None:
-    """The questions to a host's services, or None if all of them have metrics for Prometheus."""
+    """Return the commands that `mesos-metrics` runs on a host, or None if no service there needs to be polled."""
     srvr = mntr = ""
     if host.has(Role.ZOOKEEPER):
         srvr, mntr = (zookeeper.answer(cluster, word) for word in ("srvr", "mntr"))
+
     apache = {Role.MASTER: mesos.master_metrics, Role.AGENT: mesos.agent_metrics}
     snapshots = tuple(
         ask(cluster, host)
         for role, ask in apache.items()
         if host.has(role) and not cluster.can(Capability.PROMETHEUS_METRICS)
     )
+
     return Questions(srvr, mntr, snapshots, TEXTFILES) if srvr or snapshots else None
 
 
 def _prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources that install Prometheus, write and validate its configuration, and set up its service."""
     settings = cluster.settings(Monitoring)
     program = SERVER.program(settings.prometheus)
     promtool = f"{program.rpartition('/')[0]}/promtool"
     web = f"--web.config.file={configuration.WEB}" if access.password(cluster) else ""
     check = f"{promtool} check config {configuration.CONFIGURATION}"
+
     return [
         *installation(SERVER, settings.prometheus, PROMETHEUS, cluster, facts),
         Directory(
@@ -182,7 +211,7 @@ def _prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         ),
         Directory(path=configuration.FOLDER, mode="0750", group=USER),
         *configuration.files(cluster, host),
-        # Before the restart: until then Prometheus keeps using the files that it has read.
+        # Validate before the restart. If the files are invalid, the running Prometheus keeps the ones that it has read.
         Command(name="valid configuration of Prometheus", check=f"[ ! -x {promtool} ] || {check}", apply=check),
         unit_file(
             PROMETHEUS,
@@ -195,6 +224,6 @@ def _prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
                 web=web,
             ),
         ),
-        # start-cluster starts it after its targets, which would otherwise be missing at first.
+        # It is not started here. `start-cluster` starts it after its targets, which it would otherwise report as down.
         replace(ready_service(PROMETHEUS, ask_prometheus(cluster, "/-/ready"), 200, facts), start=False),
     ]

@@ -1,4 +1,8 @@
-"""The alerts about apps, pods and jobs. The bundled Marathon decides whether their conditions hold."""
+"""The table of Prometheus alerts about Marathon's apps, pods and jobs.
+
+mesosctl's own Marathon evaluates each condition itself, and exports the result as a metric. The template of rules.yml
+turns each entry of `WORKLOAD_ALERTS` into an alerting rule on that metric.
+"""
 
 from __future__ import annotations
 
@@ -8,18 +12,25 @@ from typing import NamedTuple
 class WorkloadAlert(NamedTuple):
     name: str
     metric: str
-    """Marathon's metric, without its prefix."""
+    """The name of Marathon's metric, without its prefix."""
     severity: str
     minutes: int
-    """How long the condition must hold. At most 3: a restarted Prometheus begins to count again, and Alertmanager
-    resolves an alert that it has not heard of for 4 minutes."""
+    """How long the condition must last before the alert fires.
+
+    It must not exceed 3. A restarted Prometheus begins to count again, and Alertmanager resolves an alert that it has
+    not heard of for 4 minutes.
+    """
     summary: str
-    """A template of Prometheus."""
+    """The alert's text, in Prometheus' template syntax."""
     held_by: tuple[str, ...] = ()
-    """Metrics during which the alert is not resolved, because the condition cannot be judged or comes and goes."""
+    """Other metrics that keep a firing alert from being resolved while they are present.
+
+    They mark times during which the condition cannot be judged, or comes and goes.
+    """
 
 
 def _summary(what: str, command: str) -> str:
+    """Return an alert's text: what is wrong, the reason that Marathon gives, and the mesosctl command to run next."""
     return f"{what}: {{{{ $labels.reason }}}}. Next: mesosctl {command} {{{{ $labels.id }}}}"
 
 

@@ -1,4 +1,5 @@
-"""DNS names and VIPs of apps, served on every agent's host.
+"""Sets up service discovery: the DNS names and virtual IP addresses (VIPs) of apps, served on every agent's host.
 
-`service` installs and starts the controller, and `component` describes it to `status` and `doctor`.
+`service` installs the service `mesos-names`, and `component` reports its state to `mesosctl status` and `mesosctl
+doctor`.
 """

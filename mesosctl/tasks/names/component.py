@@ -1,4 +1,13 @@
-"""Names as a component: its place in the cluster, and what it reports."""
+"""Service discovery ("names") as a component that mesosctl manages: its status, and what to remove on a reset.
+
+On each agent's host, the service `mesos-names` (the *resolver*) serves the DNS names and virtual IP addresses (VIPs) of
+Marathon's apps. It reports *troubles*, which are faults of the resolver or its host, and *problems*, which are mistakes
+in single apps.
+
+`COMPONENT`, at the end of the file, is what the rest of mesosctl uses. `mesosctl status` and `doctor` work in three
+steps. `ask` returns the shell commands that query one host. `read` parses their output into a `ResolverState`. `judge`
+combines the states of all hosts into `Resolvers`.
+"""
 
 from __future__ import annotations
 
@@ -28,11 +37,13 @@ _FIXES: dict[str, str] = {
     NamesTrouble.SYSTEMD_RESOLVED: "make `resolvectl status` work on that host: it needs D-Bus and systemd-resolved",
     NamesTrouble.TASKS: "open the agents' port range (by default 31000-32000) for the other agents",
 }
-"""For troubles that a restart of the service does not end."""
+"""The advice for each trouble that restarting the service does not fix."""
 
 
 @frozen(kw_only=True)
 class ResolverFinding:
+    """One trouble that a resolver reports."""
+
     code: str
     """A `NamesTrouble`."""
     message: str
@@ -40,16 +51,18 @@ class ResolverFinding:
 
 @frozen(kw_only=True)
 class ResolverState:
+    """The state of the resolver on one host, as it reports it."""
+
     resolving: bool
     apps: int = 0
     vips: int = 0
     trouble: str = ""
-    """Why some tasks cannot use it, or why its names may be out of date."""
+    """Why some tasks cannot use the resolver, or why its names may be out of date. It is "" if all is well."""
     trouble_code: str = ""
     findings: tuple[ResolverFinding, ...] = ()
-    """All troubles, the gravest first."""
+    """All troubles, the most serious first."""
     problems: tuple[str, ...] = ()
-    """Those of single apps."""
+    """The problems of single apps, such as a wrong label."""
 
     @property
     def state(self) -> RoleState:
@@ -58,10 +71,12 @@ class ResolverState:
 
 @frozen(kw_only=True)
 class Resolvers:
-    """The verdict on the names of all agents. An app's wrong label is not their fault."""
+    """The health of the resolvers on all hosts together. A mistake in an app's label does not make them unhealthy."""
 
     missing: tuple[str, ...]
+    """The hosts whose resolver does not answer."""
     resolving: int
+    """The number of resolvers that answer."""
     apps: int = 0
     vips: int = 0
     trouble: str = ""
@@ -70,7 +85,7 @@ class Resolvers:
 
     @property
     def fix(self) -> str:
-        """For the trouble; "" if it is to restart the service."""
+        """The advice for `trouble`, or "" if the usual advice to restart the service applies."""
         return _FIXES.get(self.trouble_code, "")
 
     @property
@@ -79,9 +94,11 @@ class Resolvers:
 
     @property
     def only_lacks_marathon(self) -> bool:
+        """Whether all resolvers answer, and their trouble may just be that they cannot reach Marathon."""
         return not self.missing and may_lack_marathon(self.trouble_code)
 
     def describe(self, unasked: frozenset[str]) -> Description:
+        """Return the summary that `mesosctl status` prints."""
         if not self.resolving:
             return Description("not resolving", level="bad", missing=self.missing)
         more = len(self.problems) - _SHOWN_PROBLEMS
@@ -96,10 +113,12 @@ class Resolvers:
 
 
 def ask(cluster: Cluster, host: Host) -> str:
+    """Return a shell command that prints the resolver's status report, but only if the resolver answers a DNS query."""
     return f'! {service.resolves(cluster)} || tell names "$({service.REPORT})"\n'
 
 
 def read(answer: PrintedValues) -> ResolverState:
+    """Parse the output of the command from `ask`. Without a valid report, the resolver counts as not resolving."""
     try:
         report = json.loads(answer.first("names"))
     except ValueError:
@@ -117,14 +136,18 @@ def read(answer: PrintedValues) -> ResolverState:
 
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Resolvers | None:
+    """Combine the states of all resolvers. Return None if there are none, or if not all hosts were queried."""
     statuses = asked(cluster, Role.NAMES, hosts)
     if not statuses:
         return None
+
     standings = {name: status.standings.get(Role.NAMES) for name, status in statuses.items()}
     working = {name: state for name, state in standings.items() if isinstance(state, ResolverState) and state.resolving}
-    # A host's own trouble comes first: all of them lack Marathon while it is down.
+
+    # Only one trouble is shown. Prefer one that is specific to its host: while Marathon is down, all hosts report that.
     troubled = [name for name, state in working.items() if state.trouble]
     worst = min(troubled, key=lambda name: may_lack_marathon(working[name].trouble_code), default=None)
+
     return Resolvers(
         missing=tuple(name for name in statuses if name not in working),
         resolving=len(working),
@@ -137,6 +160,7 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Resolvers | None:
 
 
 def _is_symptom(resolvers: Resolvers, healths: Mapping[str, Health | None]) -> bool:
+    """Return whether the resolvers are unhealthy only because Marathon is, so that `doctor` need not report them."""
     marathons = healths.get("marathon")
     return marathons is not None and not marathons.healthy and resolvers.only_lacks_marathon
 
@@ -149,6 +173,7 @@ def _rollback_loss(cluster: Cluster) -> str:
 
 
 def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return what `mesosctl reset` has to remove as well, if mesosctl has ever set up the resolver on this host."""
     if service.FOLDER not in facts.ownership.paths:
         return []
     files = (FileReverted(path=path) for path in service.FILES)
@@ -166,7 +191,8 @@ COMPONENT = Component(
     folders=lambda cluster, host: Folders(data=(cluster.names.data_dir,)),
     entries=Entries(data=service.DATA_ENTRIES),
     memory_mb=lambda cluster: 96,
-    log=lambda cluster: "/dev/null",  # the journal has everything
+    # There is no log file: everything goes to the journal.
+    log=lambda cluster: "/dev/null",
     address=lambda cluster, host: endpoint(service.network_of(cluster.names).resolver, 53),
     rollback_loss=_rollback_loss,
     leftovers=_leftovers,

@@ -1,6 +1,11 @@
-"""Names on an agent's host: the packages of unbound and HAProxy, and the runtime's controller, which runs both.
+"""Installs the service `mesos-names`, which serves the DNS names and virtual IP addresses (VIPs) of apps.
 
-The agent finds the controller's files by itself, so enabling names restarts nothing.
+It runs on each agent's host. It is a controller from mesosctl's runtime that follows Marathon and drives two programs:
+unbound as the DNS resolver, and HAProxy for the VIPs. The VIPs live in a network namespace, which network.sh creates
+and connects to the host. The Mesos agent finds the controller's files by itself, so turning this feature on restarts
+nothing.
+
+The functions here do not touch a host. They return resources, which describe its desired state, and shell commands.
 """
 
 from __future__ import annotations
@@ -52,16 +57,23 @@ REPORT = f"""for _ in 1 2 3 4 5 6 7 8; do
 	esac
 	sleep 0.5
 done; printf %s "$_report\""""
-"""Prints the controller's status. One that waits to try again gets the time to find a Marathon that has returned;
-so does any trouble of a release without codes."""
+"""Shell commands that print the controller's status file.
+
+If the controller reports that it cannot reach Marathon, they wait up to 4 seconds, because Marathon may just have
+returned and the controller not have tried again yet. Older releases report no `trouble_code`, so with those they wait
+at any trouble.
+"""
 APPARMOR = Block(
     path="/etc/apparmor.d/local/usr.sbin.unbound",
     name="names",
     content=f"{RUN_DIR}/unbound.conf r,\n{RUN_DIR}/unbound.sock rw,\n",
 )
+"""The AppArmor rules that let unbound use its configuration and control socket in `RUN_DIR`."""
 _DOWN = f"[ ! -f {NETWORK_SCRIPT} ] || sh {NETWORK_SCRIPT} down"
 NETWORK = Command(name=f"network of {SERVICE}", check=":", apply=":", revert=_DOWN, revert_if=f"[ -d {RUN_DIR} ]")
-"""The unit creates it; this lets `reset` remove it."""
+"""A resource that only lets `mesosctl reset` remove the network. Applying it does nothing: the unit creates the
+network.
+"""
 PORT_ADVICE = (
     "stop that program, or keep it to its own addresses (for dnsmasq: `bind-interfaces` and "
     f"`except-interface={SERVICE}`); or set names.enabled to false"
@@ -70,6 +82,8 @@ _ALL_ADDRESSES = ("0.0.0.0", "*", "::")
 
 
 class NamesUnit(NamedTuple):
+    """The values for the template of the systemd unit."""
+
     cluster: str
     program: str
     settings: str
@@ -78,22 +92,28 @@ class NamesUnit(NamedTuple):
 
 
 class NamesNetwork(NamedTuple):
+    """The addresses of the link between the host and the network namespace that holds the VIPs."""
+
     resolver: str
-    """The address of the host's end of the link."""
+    """The address of the host's end of the link, at which the DNS resolver listens."""
     gateway: str
-    """The address of the other end, behind which the VIPs are."""
+    """The address of the namespace's end of the link."""
     vips: str
+    """The network from which VIPs are assigned."""
 
 
 @functools.cache
 def network_of(declared: Names) -> NamesNetwork:
+    """Split `names.network`: its lower half has the two addresses of the link, and its upper half the VIPs."""
     lower, upper = IPv4Network(declared.network).subnets()
     return NamesNetwork(str(lower[1]), str(lower[2]), str(upper))
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the packages, files and service that a host needs. If it no longer has the role `names`, remove them."""
     if not host.has(Role.NAMES):
         return _removal(facts) if FOLDER in facts.ownership.paths else []
+
     declared = cluster.names
     unit = NamesUnit(
         cluster=cluster.name,
@@ -103,6 +123,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         run_dir=RUN_DIR,
     )
     has_ufw = cluster.firewall is FirewallMode.MANAGED and bool(facts.firewall.ufw)
+
     return [
         *balancers.of_service(cluster, Role.NAMES, facts),
         *([APPARMOR] if facts.family == "debian" else []),
@@ -117,6 +138,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _removal(facts: Facts) -> list[Resource]:
+    """Return the resources that remove the service, its network and its files."""
     return [
         ServiceRemoved(name=SERVICE, manager=facts.init),
         Command(name=f"no network of {SERVICE}", check=f"[ ! -d {RUN_DIR} ]", apply=_DOWN),
@@ -126,9 +148,12 @@ def _removal(facts: Facts) -> list[Resource]:
 
 
 def resolves(cluster: Cluster) -> str:
-    """A sh command that succeeds if the resolver answers for `master.mesos`. Not every host has a DNS client."""
-    # The id "mn", flags that ask for recursion, and one question for an A record. The answer must begin with that id,
-    # and with the flags of an authoritative answer without an error.
+    """Return a shell command that succeeds if the resolver answers a query for `master.mesos`.
+
+    The command sends a raw DNS packet with bash, because not every host has a DNS client such as dig.
+    """
+    # The packet has the id "mn", flags that ask for recursion, and one question for an A record. The response must
+    # begin with the same id (6d 6e), followed by the flags of an authoritative answer without an error (85 80).
     query = r"mn\1\0\0\1\0\0\0\0\0\0\6master\5mesos\0\0\1\0\1"
     ask = f"exec 3<>/dev/udp/{network_of(cluster.names).resolver}/53 && printf '{query}' >&3 && head -c 4 <&3"
     return f"timeout 5 bash -c {sh(ask)} 2>/dev/null | od -An -tx1 | grep -q '6d 6e 85 80'"
@@ -136,6 +161,7 @@ def resolves(cluster: Cluster) -> str:
 
 @functools.cache
 def network_script(declared: Names, *, has_ufw: bool) -> str:
+    """Return the script that sets up the network: network.sh, preceded by the variables that it needs."""
     values = {"name": SERVICE, "network": declared.network, **network_of(declared)._asdict()}
     values["ufw"] = "1" if has_ufw else ""
     head = " ".join(f"{name}={sh(value)}" for name, value in values.items())
@@ -145,8 +171,10 @@ def network_script(declared: Names, *, has_ufw: bool) -> str:
 
 @once_per_cluster
 def _settings(cluster: Cluster) -> str:
+    """Return the content of the controller's settings.json, which is the same on all hosts."""
     declared, marathon = cluster.names, cluster.marathon
     scheme = "https" if marathon.https_only else "http"
+
     document = {
         "marathons": [
             f"{scheme}://{endpoint(host.address, marathon.client_port)}" for host in cluster.with_role(Role.MARATHON)
@@ -166,12 +194,16 @@ def _settings(cluster: Cluster) -> str:
 
 
 def _login(cluster: Cluster) -> str:
-    """Never Marathon's own password: the inventory is refused if there is no login with fewer rights."""
+    """Return USER:PASSWORD with which the controller reads from Marathon, or "" if Marathon has no account for it.
+
+    This is never Marathon's own admin password. An inventory in which that would be the only choice is rejected.
+    """
     has_logins = cluster.vault and logins.flags(cluster, Role.MARATHON)
     return f"{NAMES}:{cluster.vault.derived_passwords(NAMES)[0]}" if cluster.vault and has_logins else ""
 
 
 def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
+    """Yield the problems that prevent the service from being installed on a host."""
     if not host.has(Role.NAMES):
         return
     if not can_run_haproxy(facts):
@@ -184,7 +216,7 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
 
 
 def port_conflict(cluster: Cluster, facts: Facts) -> str:
-    """Says which program has the resolver's port; "" if there is none."""
+    """Return a message if another program already listens on port 53 of the resolver's address, and otherwise ""."""
     resolver = network_of(cluster.names).resolver
     for server in facts.network.name_servers:
         if server.address in (*_ALL_ADDRESSES, resolver):
@@ -194,7 +226,7 @@ def port_conflict(cluster: Cluster, facts: Facts) -> str:
 
 
 def network_conflict(cluster: Cluster, facts: Facts) -> str:
-    """Says which of the host's routes the names would hide; "" if there is none."""
+    """Return a message if `names.network` would hide one of the host's routes, and otherwise ""."""
     network = IPv4Network(cluster.names.network)
     for route in facts.network.routes:
         is_hidden = route.network.overlaps(network) and (route.direct or route.network.subnet_of(network))
