@@ -53,8 +53,8 @@ def alerts_password(cluster: Cluster) -> str:
     """
     if cluster.vault and password(cluster):
         return cluster.vault.derived_passwords(ALERTS)[0]
-    guarded = [secret.reveal() for secret in cluster.settings(Monitoring).secrets]
-    return hashlib.sha256(json.dumps([cluster.name, *guarded]).encode()).hexdigest()[:32]
+    receiver_secrets = [secret.reveal() for secret in cluster.settings(Monitoring).secrets]
+    return hashlib.sha256(json.dumps([cluster.name, *receiver_secrets]).encode()).hexdigest()[:32]
 
 
 def gossips(cluster: Cluster) -> bool:

@@ -37,16 +37,16 @@ def question(cluster: Cluster) -> str:
     Only the certificates are copied from the files, so no private key leaves the host. The shell function `tell`, which
     prints a key and a value, is defined by the surrounding script.
     """
-    of_ingress = _OF_INGRESS if cluster.with_role(Role.INGRESS) else ""
+    ingress_query = _OF_INGRESS if cluster.with_role(Role.INGRESS) else ""
     if not cluster.mesos.tls:
-        return of_ingress
+        return ingress_query
 
     directory = configuration_directory(cluster)
     pairs = (
         (f"{directory}/certificate.pem", f"{directory}/ca.pem"),
         (zookeeper_tls.KEYSTORE, zookeeper_tls.TRUSTSTORE),
     )
-    return of_ingress + "".join(
+    return ingress_query + "".join(
         f"[ ! -f {sh(own)} ] || tell certificates \"$(sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p' "
         f'{sh(own)} {sh(trusted)} 2>/dev/null | base64 -w 0)"\n'
         for own, trusted in pairs
@@ -66,8 +66,8 @@ def declared(cluster: Cluster, host: Host) -> tuple[Expiry, ...]:
 
 def expiries(chains: Iterable[str]) -> tuple[Expiry, ...]:
     """Return the earliest expiry of each kind. A chain is a host's certificate followed by CA certificates, as PEM."""
-    ends = sorted((expiry for chain in chains for expiry in _of_chain(chain)), key=lambda expiry: -expiry.until)
-    earliest = {expiry.kind: expiry for expiry in ends}
+    latest_first = sorted((expiry for chain in chains for expiry in _of_chain(chain)), key=lambda expiry: -expiry.until)
+    earliest = {expiry.kind: expiry for expiry in latest_first}
     return tuple(earliest[kind] for kind in (HOST, AUTHORITY, INGRESS) if kind in earliest)
 
 
@@ -99,21 +99,21 @@ def _of_chain(chain: str) -> Iterator[Expiry]:
         yield Expiry(AUTHORITY, int(signed.not_valid_after_utc.timestamp()))
 
 
-def notices(cluster: Cluster, of_host: Mapping[str, Iterable[Expiry]], now: datetime | None = None) -> list[Problem]:
+def notices(
+    cluster: Cluster, expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetime | None = None
+) -> list[Problem]:
     """Return a problem for each kind of certificate that expires soon on any host, beginning with the CA.
 
     The problem is a warning, or an error once the certificate has expired.
     """
-    return [
-        Problem(
-            "authority" if ending.kind == AUTHORITY else "certificate",
-            ending.hosts,
-            ending.message,
-            _fix(cluster, ending.kind, set(ending.hosts) if ending.has_expired else set()),
-            severity=Severity.ERROR if ending.has_expired else Severity.WARNING,
-        )
-        for ending in ending_soon(of_host, now or datetime.now(UTC))
-    ]
+    problems: list[Problem] = []
+    for ending in ending_soon(expiries_by_host, now or datetime.now(UTC)):
+        problem_id = "authority" if ending.kind == AUTHORITY else "certificate"
+        expired_hosts = set(ending.hosts) if ending.has_expired else set()
+        fix = _fix(cluster, ending.kind, expired_hosts)
+        severity = Severity.ERROR if ending.has_expired else Severity.WARNING
+        problems.append(Problem(problem_id, ending.hosts, ending.message, fix, severity=severity))
+    return problems
 
 
 def renewal(cluster: Cluster, expired: set[str]) -> str:

@@ -98,9 +98,9 @@ class Rules(NamedTuple):
 def files(cluster: Cluster, host: Host) -> list[Resource]:
     """Return all files that a host's Prometheus reads. Secret files that it no longer needs are removed."""
     settings, notify = cluster.settings(Monitoring), (SERVICE,)
-    own = _of_alertmanagers(cluster, host) if settings.alerts.has_receivers else None
-    jobs = (*_jobs(cluster), *([own] if own else []))
-    configuration = PrometheusConfiguration(cluster.name, settings.alertmanagers, jobs, own)
+    alertmanager_job = _of_alertmanagers(cluster, host) if settings.alerts.has_receivers else None
+    jobs = (*_jobs(cluster), *([alertmanager_job] if alertmanager_job else []))
+    configuration = PrometheusConfiguration(cluster.name, settings.alertmanagers, jobs, alertmanager_job)
     secrets = _secrets(cluster, jobs)
 
     return [
@@ -165,8 +165,8 @@ def _of_mesos(cluster: Cluster) -> Iterator[Job]:
             continue
 
         secured = {"ca": CA} if cluster.mesos.tls and cluster.mesos.tls.ca else {}
-        is_asked = flags_of(cluster, hosts[0]).get("authenticate_http_readonly") == "true"
-        if is_asked and (credential := _mesos_credential(cluster)):
+        requires_login = flags_of(cluster, hosts[0]).get("authenticate_http_readonly") == "true"
+        if requires_login and (credential := _mesos_credential(cluster)):
             secured |= {"username": credential[0], "password": MESOS_PASSWORD}
         yield _job(name, hosts, address(cluster, hosts[0]), "/metrics/prometheus", **secured)
 
@@ -200,18 +200,22 @@ def _marathon_credential(cluster: Cluster) -> tuple[str, str] | None:
 
 def _secrets(cluster: Cluster, jobs: Sequence[Job]) -> dict[str, str]:
     """Return the content of each password and CA file that the jobs refer to, and of the web configuration, by path."""
-    of_mesos, of_marathon, tls = _mesos_credential(cluster), _marathon_credential(cluster), cluster.mesos.tls
+    mesos_credential, marathon_credential, tls = (
+        _mesos_credential(cluster),
+        _marathon_credential(cluster),
+        cluster.mesos.tls,
+    )
     contents = {
-        MESOS_PASSWORD: of_mesos[1] if of_mesos else "",
-        MARATHON_PASSWORD: of_marathon[1] if of_marathon else "",
+        MESOS_PASSWORD: mesos_credential[1] if mesos_credential else "",
+        MARATHON_PASSWORD: marathon_credential[1] if marathon_credential else "",
         CA: (tls and tls.ca) or "",
         METRICS_PASSWORD: access.password(cluster),
         ALERTS_PASSWORD: access.alerts_password(cluster),
     }
 
-    named = {path for job in jobs for path in (job.password, job.ca)}
+    used_paths = {path for job in jobs for path in (job.password, job.ca)}
     web = {WEB: access.prometheus_web(cluster)} if access.password(cluster) else {}
-    return {path: content for path, content in contents.items() if path in named} | web
+    return {path: content for path, content in contents.items() if path in used_paths} | web
 
 
 def _rules(cluster: Cluster) -> Rules:

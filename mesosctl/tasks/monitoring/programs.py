@@ -71,13 +71,13 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
         return
 
     # A program without a tarball has to come from apt.
-    declared = cluster.settings(Monitoring)
-    releases = {"monitoring.node_exporter": declared.node_exporter}
+    settings = cluster.settings(Monitoring)
+    releases = {"monitoring.node_exporter": settings.node_exporter}
     if host.has(Role.MONITORING):
-        releases["monitoring.prometheus"] = declared.prometheus
-    sends_alerts = host.has(Role.MONITORING) and declared.alerts.has_receivers
+        releases["monitoring.prometheus"] = settings.prometheus
+    sends_alerts = host.has(Role.MONITORING) and settings.alerts.has_receivers
     if sends_alerts:
-        releases["monitoring.alertmanager"] = declared.alertmanager
+        releases["monitoring.alertmanager"] = settings.alertmanager
     missing = [key for key, tarball in releases.items() if not tarball]
     if missing and facts.package_manager != "apt":
         yield Problem(
@@ -87,7 +87,7 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
             f"set these in the inventory: {' and '.join(missing)}, each with location and sha256",
         )
 
-    if access.password(cluster) and not declared.node_exporter and is_before(facts, debian=11, ubuntu=22):
+    if access.password(cluster) and not settings.node_exporter and is_before(facts, debian=11, ubuntu=22):
         yield Problem(
             "monitoring-package",
             (host.name,),
@@ -97,7 +97,7 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
 
     # Logins came with version 0.22, and TLS between Alertmanagers with 0.24.
     is_too_old = is_before(facts, debian=12, ubuntu=23 if access.gossips(cluster) else 22)
-    if sends_alerts and not declared.alertmanager and is_too_old:
+    if sends_alerts and not settings.alertmanager and is_too_old:
         yield Problem(
             "monitoring-package",
             (host.name,),

@@ -95,14 +95,14 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """
     monitored = bool(cluster.with_role(Role.MONITORING))
     desired: list[Resource] = []
-    for service, is_expected, of_service, files in (
+    for service, is_expected, build_resources, files in (
         (NODE_EXPORTER, monitored, _node_exporter, (CERTIFICATES, *access.FILES)),
         (ASKER, monitored and _questions(cluster, host) is not None, _asker, (SCRIPT,)),
         (PROMETHEUS, host.has(Role.MONITORING), _prometheus, configuration.FILES),
         (alertmanager.SERVICE, alertmanager.runs_on(cluster, host), alertmanager.resources, alertmanager.FILES),
     ):
         if is_expected:
-            desired += of_service(cluster, host, facts)
+            desired += build_resources(cluster, host, facts)
         elif service in facts.enabled:
             desired.append(ServiceRemoved(name=service, manager=facts.init))
             desired += [FileReverted(path=path) for path in (unit_path(service), *files)]

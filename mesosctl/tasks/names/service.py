@@ -103,9 +103,9 @@ class NamesNetwork(NamedTuple):
 
 
 @functools.cache
-def network_of(declared: Names) -> NamesNetwork:
+def network_of(settings: Names) -> NamesNetwork:
     """Split `names.network`: its lower half has the two addresses of the link, and its upper half the VIPs."""
-    lower, upper = IPv4Network(declared.network).subnets()
+    lower, upper = IPv4Network(settings.network).subnets()
     return NamesNetwork(str(lower[1]), str(lower[2]), str(upper))
 
 
@@ -114,7 +114,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.NAMES):
         return _removal(facts) if FOLDER in facts.ownership.paths else []
 
-    declared = cluster.names
+    settings = cluster.names
     unit = NamesUnit(
         cluster=cluster.name,
         program=f"{CURRENT}/{runtime_programs.NAMES.path}",
@@ -128,9 +128,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         *balancers.of_service(cluster, Role.NAMES, facts),
         *([APPARMOR] if facts.family == "debian" else []),
         Directory(path=FOLDER, mode="0700"),
-        Directory(path=declared.data_dir, mode="0700", service=SERVICE, key="names.data_dir", entries=DATA_ENTRIES),
+        Directory(path=settings.data_dir, mode="0700", service=SERVICE, key="names.data_dir", entries=DATA_ENTRIES),
         File(path=SETTINGS_FILE, content=_settings(cluster), mode="0600", secret=True, reread_by=(SERVICE,)),
-        File(path=NETWORK_SCRIPT, content=network_script(declared, has_ufw=has_ufw), notify=(SERVICE,)),
+        File(path=NETWORK_SCRIPT, content=network_script(settings, has_ufw=has_ufw), notify=(SERVICE,)),
         NETWORK,
         File(path=UNIT, content=render(UNIT[1:], unit), notify=(SERVICE,)),
         Service(name=SERVICE, manager=facts.init, ready=f"[ -f {STATUS_FILE} ] && {resolves(cluster)}", start=False),
@@ -160,9 +160,9 @@ def resolves(cluster: Cluster) -> str:
 
 
 @functools.cache
-def network_script(declared: Names, *, has_ufw: bool) -> str:
+def network_script(settings: Names, *, has_ufw: bool) -> str:
     """Return the script that sets up the network: network.sh, preceded by the variables that it needs."""
-    values = {"name": SERVICE, "network": declared.network, **network_of(declared)._asdict()}
+    values = {"name": SERVICE, "network": settings.network, **network_of(settings)._asdict()}
     values["ufw"] = "1" if has_ufw else ""
     head = " ".join(f"{name}={sh(value)}" for name, value in values.items())
     body = files("mesosctl.tasks.names").joinpath("network.sh").read_text()
@@ -172,7 +172,7 @@ def network_script(declared: Names, *, has_ufw: bool) -> str:
 @once_per_cluster
 def _settings(cluster: Cluster) -> str:
     """Return the content of the controller's settings.json, which is the same on all hosts."""
-    declared, marathon = cluster.names, cluster.marathon
+    settings, marathon = cluster.names, cluster.marathon
     scheme = "https" if marathon.https_only else "http"
 
     document = {
@@ -184,10 +184,10 @@ def _settings(cluster: Cluster) -> str:
         "masters": [host.address for host in cluster.with_role(Role.MASTER)],
         "agents": [host.address for host in cluster.with_role(Role.AGENT)],
         "agent_port": cluster.mesos.agent.port,
-        "work_dir": declared.data_dir,
+        "work_dir": settings.data_dir,
         "run_dir": RUN_DIR,
-        "address": network_of(declared).resolver,
-        "vip_network": network_of(declared).vips,
+        "address": network_of(settings).resolver,
+        "vip_network": network_of(settings).vips,
         "namespace": SERVICE,
     }
     return json.dumps(document, indent=2) + "\n"
@@ -207,12 +207,14 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     if not host.has(Role.NAMES):
         return
     if not can_run_haproxy(facts):
-        what = "names need systemd and HAProxy 2.4: Debian 12, Ubuntu 22.04, RHEL 9 or later"
-        yield Problem("names-system", (host.name,), what, "set names.enabled to false")
-    if what := network_conflict(cluster, facts):
-        yield Problem("names-network", (host.name,), what, "set names.network to a network that the hosts do not use")
-    if what := port_conflict(cluster, facts):
-        yield Problem("port-foreign", (host.name,), what, PORT_ADVICE)
+        message = "names need systemd and HAProxy 2.4: Debian 12, Ubuntu 22.04, RHEL 9 or later"
+        yield Problem("names-system", (host.name,), message, "set names.enabled to false")
+    if message := network_conflict(cluster, facts):
+        yield Problem(
+            "names-network", (host.name,), message, "set names.network to a network that the hosts do not use"
+        )
+    if message := port_conflict(cluster, facts):
+        yield Problem("port-foreign", (host.name,), message, PORT_ADVICE)
 
 
 def port_conflict(cluster: Cluster, facts: Facts) -> str:
