@@ -1,7 +1,10 @@
-"""The runner's rule about the apps and jobs that depend on an operation.
+"""Protects a cluster's apps, pods and jobs (its "dependents") from the side effects of an operation.
 
-- `before`: a plan names those that will lose something they use, and is refused until that is accepted.
-- `after`: an operation succeeds only if the apps that worked still do, except those that its plan named.
+The runner, which performs every operation that changes hosts, makes two checks through `rule.Dependents`:
 
-Both read a `listing` of Marathon, and the operation's `Impact`.
+- `before`: the plan lists the dependents that will lose something they use, such as secrets or the ingress. The
+  operation is refused until the operator accepts the loss.
+- `after`: the operation succeeds only if the apps that worked before it still work, except those that its plan listed.
+
+Both checks use a `listing` of Marathon's apps, and the `Impact` in which the operation declares its effect on them.
 """

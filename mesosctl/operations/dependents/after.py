@@ -1,6 +1,9 @@
-"""After an operation: every app and pod that was running and served still is.
+"""Checks after an operation that the apps and pods which worked before it still work.
 
-An app counts only if it worked in full, and only as long as nobody changes it. Nothing waits if all is well.
+`rule.Dependents` calls `select_working_apps` with the list of apps that Marathon gave before the first change, and then
+`await_working`. An app is checked only if all its instances were ready, and only as long as nobody changes or scales
+it. It works again when as many instances are ready and the ingress (the cluster's load balancer) serves the same URLs.
+If all apps work at once, there is no wait.
 """
 
 from __future__ import annotations
@@ -26,15 +29,18 @@ from mesosctl.tasks.mesos.service import AGENT
 SETTLE_SECONDS = 180.0
 """How long apps may take to work again: a leader may have to be elected, and tasks replaced."""
 REPORT_SECONDS = 20.0
-"""How long the ingress may take to tell a new leader what it serves. One of an earlier release never does."""
+"""How long the ingress may take to tell Marathon's new leader which URLs it serves.
+
+An ingress of an earlier release never reports that.
+"""
 QUIET_SECONDS = 5.0
-"""A shorter wait is not worth a line on the screen."""
+"""How long to wait before printing which apps are being waited for."""
 POLL_SECONDS = 0.5
 
 END_TASKS = frozenset({"agent-removed", "agent-work-dir", "agent-tls", "agent-authentication", "agent-containers"})
-"""Refusals that say that the tasks on their hosts will end."""
+"""The ids of the refusals (failed safety checks) which warn that the tasks on their hosts will be stopped."""
 GIVE_UP_APPS = frozenset({"marathon-zk-path", "marathon-principal", "marathon-removed"})
-"""Refusals that say that Marathon will lose all its apps."""
+"""The ids of the refusals which warn that Marathon will lose all its apps."""
 
 
 class Shortfall(NamedTuple):
@@ -42,15 +48,22 @@ class Shortfall(NamedTuple):
 
     reason: str
     is_certain: bool = True
+    """False if the app may well be working, because it is only unknown whether the ingress serves its URL."""
 
 
 def working(
     context: ClusterReader, before: Listing, *, named: Collection[str], lost: Collection[str]
 ) -> dict[str, AppState]:
-    """The apps and pods that must work afterwards. The plan has `named` others, and does not contact `lost` hosts."""
+    """Return the apps and pods that worked before the operation and must work after it, by id.
+
+    Apps that are expected to suffer are left out: those in `named`, which the plan has listed, those listed by a
+    refusal that the operator has accepted, and those with an instance on an agent that loses its tasks. `lost` has the
+    hosts that the operation does not contact.
+    """
     accepted = context.accepted.problems
     if any(problem.id in GIVE_UP_APPS for problem in accepted):
         return {}
+
     named = {*named, *(app for problem in accepted for app in problem.apps)}
     apps = [app for app in _states(before).values() if _works(app) and app.id not in named]
     doomed = _doomed_agents(context, lost)
@@ -58,10 +71,11 @@ def working(
 
 
 def _doomed_agents(context: ClusterReader, lost: Collection[str]) -> set[str]:
-    """The host names of agents whose tasks will end, or are gone although Marathon has not noticed yet."""
+    """Return the host names of agents whose tasks will be stopped, or are gone without Marathon having noticed yet."""
     facts, agents = context.facts, context.cluster.with_role(Role.AGENT)
 
     def hostnames(hosts: Collection[Host]) -> set[str]:
+        """Return every name by which Marathon may know these hosts."""
         configured = (facts[host.name].mesos.agent for host in hosts if host.name in facts)
         names = {agent.flags.get("hostname", "") for agent in configured if agent}
         return names.union(*(host.aliases for host in hosts))
@@ -74,10 +88,15 @@ def _doomed_agents(context: ClusterReader, lost: Collection[str]) -> set[str]:
 
 
 def await_working(context: ClusterReader, expected: Mapping[str, AppState], *, without: Collection[str]) -> None:
-    """Return as soon as each app has been seen working. Raises MesosctlError if some do not in time."""
+    """Poll Marathon until each of the `expected` apps has been seen working once.
+
+    Raises MesosctlError if some do not work within `SETTLE_SECONDS`. If the only open question is whether the ingress
+    serves some URLs, the wait ends with a warning after `REPORT_SECONDS`. The hosts in `without` are not asked.
+    """
     hosts = listing.marathon_hosts(context, without=without)
     if not (hosts and expected):
         return
+
     began, is_told = time.monotonic(), False
     pending = dict.fromkeys(expected, Shortfall("Marathon does not answer"))
     while True:
@@ -87,6 +106,7 @@ def await_working(context: ClusterReader, expected: Mapping[str, AppState], *, w
             pending = dict.fromkeys(pending, Shortfall("Marathon does not answer"))
         if not pending:
             return
+
         waited = time.monotonic() - began
         if waited >= REPORT_SECONDS and not any(shortfall.is_certain for shortfall in pending.values()):
             context.events.warn("\n".join(["warning: cannot tell whether these are still served:", *_lines(pending)]))
@@ -104,6 +124,10 @@ def await_working(context: ClusterReader, expected: Mapping[str, AppState], *, w
 def _shortfalls(
     context: ClusterReader, expected: Mapping[str, AppState], current: Mapping[str, AppState]
 ) -> dict[str, Shortfall]:
+    """Return a shortfall for each expected app that does not work yet, by id.
+
+    Apps that somebody has destroyed, changed or scaled in the meantime are left out.
+    """
     if destroyed := [id for id in expected if id not in current]:
         context.events.warn(f"note: Marathon no longer has {some(destroyed, 'apps')}")
     unchanged = (id for id in expected if id in current and _revision(current[id]) == _revision(expected[id]))
@@ -111,13 +135,17 @@ def _shortfalls(
 
 
 def _shortfall(before: AppState, now: AppState) -> Shortfall | None:
-    if now.crash_loop:  # between two crashes it may look ready
+    """Return why the app works less well now than before the operation, or None if it has recovered."""
+    # Between two crashes, the app may look ready.
+    if now.crash_loop:
         return Shortfall(now.cause)
-    if now.diagnosis and now.diagnosis.absent_hosts:  # their tasks look ready, but that is only the last known state
+    # Tasks on absent hosts look ready, but that is only their last known state.
+    if now.diagnosis and now.diagnosis.absent_hosts:
         return Shortfall(now.cause)
     if now.ready_count < before.wanted:
         counts = f"{now.ready_count} of {plural(before.wanted, 'instance')} ready"
         return Shortfall(f"{counts}: {now.cause}" if now.cause else counts)
+
     served = {(url.port_index, url.host_name) for url in before.urls if url.state == UrlState.SERVED}
     # An ingress host that did not serve a service port before need not do so now.
     unserved = {url.url for url in before.urls if url.state != UrlState.SERVED}
@@ -128,6 +156,8 @@ def _shortfall(before: AppState, now: AppState) -> Shortfall | None:
     ]
     if not lacking:
         return None
+
+    # Prefer a URL that is known not to be served to one whose state is unknown.
     worst = min(lacking, key=lambda url: url.state == UrlState.UNKNOWN)
     return Shortfall(f"{worst.url or 'its port'}: {worst.message}", is_certain=worst.state != UrlState.UNKNOWN)
 
@@ -148,7 +178,10 @@ def _works(app: AppState) -> bool:
 
 
 def _revision(app: AppState) -> object:
-    """A value that differs once somebody has changed or scaled the app. A drain scales it up and back, and keeps it."""
+    """Return a value that changes when somebody changes or scales the app.
+
+    Draining an agent scales an app up and back down, which leaves the value as it was.
+    """
     if is_pod(app.spec):
         return definition_of(app.spec)
     return (app.spec.get("versionInfo") or {}).get("lastConfigChangeAt", app.version), app.wanted

@@ -1,7 +1,11 @@
-"""Before an operation: which apps and jobs will lose something that they use.
+"""Finds the apps, pods and jobs that an operation would deprive of something they use.
 
-What the hosts provide is compared with what the plan leaves. Running tasks and volumes are not here: the operations
-that end them name their apps themselves, in `Impact.interrupted`.
+`rule.Dependents` calls this before the first change. `find_withdrawals` compares what the hosts provide now (secrets,
+DNS names, the ingress, agents) with what they will provide afterwards. Each thing that is taken away is a `Withdrawal`.
+`find_losses` then pairs each withdrawal with the apps, pods and jobs that use it, its "dependents".
+
+Running tasks and persistent volumes are not covered here. An operation that destroys them lists the affected apps
+itself, in `Impact.interrupted`.
 """
 
 from __future__ import annotations
@@ -39,6 +43,7 @@ LOST_SECRETS, LOST_NAMES, LOST_URLS = "lost-secrets", "lost-names", "lost-urls"
 LOST_HOST, LOST_OWNER, LOST_AUTHORITY = "lost-host", "lost-owner", "lost-authority"
 
 _SHOWN = 20
+"""How many dependents a message lists by name."""
 
 
 class Dependent(NamedTuple):
@@ -46,12 +51,13 @@ class Dependent(NamedTuple):
 
     id: str
     name: str
-    """For people: the id of a job does not show what it is."""
+    """The name in messages. A job's name is "job ID", because the id alone does not show that it is a job."""
     definition: Json
     urls: Sequence[AppUrl] = ()
-    """Those that the ingress serves."""
+    """Its URLs that the ingress serves now."""
 
     def uses(self) -> Uses:
+        """Parse the definition, and return an object that tells what it uses."""
         from mesosctl.operations.dependents.uses import Uses  # most runs do not need Marathon's model
 
         return Uses(self.id, self.definition)
@@ -62,17 +68,21 @@ class Withdrawal:
     """Something that the cluster provides, and may not after the operation."""
 
     id: str
+    """The id of the refusal, which the operator passes to `--accept`."""
     what: str
-    """A clause that the names of those concerned follow."""
+    """The beginning of the message. A colon and the names of the affected dependents follow it."""
     fix: str
     concerns: Callable[[Dependent], bool]
+    """Tells whether a dependent uses what is withdrawn."""
     is_announced: bool = False
-    """The operation is there to do this, so it needs no `--accept`."""
+    """True if the withdrawal is the purpose of the operation, so that it needs no `--accept`."""
     is_certain: bool = True
-    """False if only Marathon's answer shows whether anything is taken away."""
+    """False if only Marathon's list of apps can show whether anything is taken away at all."""
 
 
 class Loss(NamedTuple):
+    """A withdrawal, and the apps, pods and jobs that it affects."""
+
     withdrawal: Withdrawal
     dependents: Sequence[Dependent]
 
@@ -91,7 +101,7 @@ def uses_names(dependent: Dependent) -> bool:
 
 
 def has_urls(dependent: Dependent) -> bool:
-    """Whether it uses the ingress. Before 0.4 Marathon lists no URLs, and only the labels tell."""
+    """Whether the dependent uses the ingress. A Marathon before 0.4 lists no URLs, so the labels are checked too."""
     return bool(dependent.urls) or dependent.uses().ingress_labels()
 
 
@@ -110,13 +120,18 @@ _NO_INGRESS = Withdrawal(
 
 
 def withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]:
-    """What the plan takes away, as far as the survey shows."""
+    """Return everything that the plan takes away, judging by the facts that were gathered from the hosts.
+
+    Marathon is not asked, so some of these withdrawals may affect nobody.
+    """
     selected = [context.facts[host.name] for host in context.limit.hosts if host.name in context.facts]
     taken = [
         *_announced(impact.applies or context.cluster, impact),
         *_leaving_agents(context.cluster, impact),
         *_authority(context.cluster, impact),
     ]
+
+    # Applying the inventory can take away more, but only in the stages that the operation runs.
     if cluster := impact.applies:
         if impact.includes(CONFIGURE):
             taken += [*_secrets(cluster, selected), *_account(cluster, selected), *_former_agents(context, cluster)]
@@ -125,11 +140,12 @@ def withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]:
             taken += _names(cluster, selected)
         if impact.includes(INGRESS.stage):
             taken += _ingress(cluster, selected)
+
     return taken
 
 
 def losses(taken: Sequence[Withdrawal], listing: Listing) -> list[Loss]:
-    """The withdrawals that concern somebody."""
+    """Return a `Loss` for each withdrawal that affects at least one app, pod or job of the listing."""
     dependents = list(_dependents(listing)) if taken else []
     candidates = (Loss(withdrawal, list(filter(withdrawal.concerns, dependents))) for withdrawal in taken)
     return [loss for loss in candidates if loss.dependents]
@@ -137,7 +153,7 @@ def losses(taken: Sequence[Withdrawal], listing: Listing) -> list[Loss]:
 
 def _dependents(listing: Listing) -> Iterator[Dependent]:
     for app in listing.apps:
-        # Not through AppState: a run without changes would have to import all of Marathon's model.
+        # This avoids AppState, which would make even a run without changes import all of Marathon's model.
         urls = msgspec.convert((app.get("diagnosis") or {}).get("urls", ()), list[AppUrl])
         yield Dependent(app["id"], app["id"], app, [url for url in urls if url.state == UrlState.SERVED])
     for pod in listing.pods:
@@ -147,6 +163,7 @@ def _dependents(listing: Listing) -> Iterator[Dependent]:
 
 
 def _secrets(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
+    """Yield a withdrawal if Marathon supports secrets now, and will not with this cluster's settings."""
     has_them = any(facts.mesos.marathon and "secret_keys" in facts.mesos.marathon.flags for facts in hosts)
     if has_them and "secret_keys" not in {**secret_keys.flags(cluster), **cluster.marathon.flags}:
         yield Withdrawal(
@@ -158,10 +175,12 @@ def _secrets(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
 
 
 class _Accounts(NamedTuple):
-    """As whom Marathon runs the commands and pods that have no `user`."""
+    """The accounts as which Marathon runs the commands and pods that have no `user`."""
 
     shared: str
+    """The default account."""
     by_group: bool
+    """Whether apps in a group run as an account of that group instead."""
 
     @classmethod
     def of(cls, flags: Mapping[str, str]) -> _Accounts:
@@ -169,7 +188,11 @@ class _Accounts(NamedTuple):
 
 
 def _account(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
-    """An agent hands a persistent volume over to the new account, but never a directory of its host."""
+    """Yield a withdrawal if tasks without a `user` will run as another account than now.
+
+    It affects those that write to a directory of their host. An agent gives a persistent volume to the new account, but
+    never changes the owner of such a directory.
+    """
     new = _Accounts.of({**task_user.marathon_flags(cluster, bundled=True), **cluster.marathon.flags})
     present = {_Accounts.of(facts.mesos.marathon.flags) for facts in hosts if facts.mesos.marathon}
     if new.shared == "root" or not present - {new}:
@@ -177,6 +200,7 @@ def _account(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
     only_groups = all(accounts.shared == new.shared for accounts in present)
 
     def concerns(dependent: Dependent) -> bool:
+        # The id of an app or a pod is a path. In the id of a job, dots separate the groups.
         is_in_group = "/" in dependent.id[1:] if dependent.id.startswith("/") else "." in dependent.id
         return (is_in_group or not only_groups) and _writes_to_host_as_default_user(dependent.definition)
 
@@ -189,11 +213,13 @@ def _account(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
 
 
 def _writes_to_host_as_default_user(definition: Json) -> bool:
+    """Whether the definition runs as the default account, outside Docker, and mounts a host directory writable."""
     container = definition.get("container") or {}
     if definition.get("user") or definition.get("docker") or container.get("type") == "DOCKER":
         return False
     if (containers := definition.get("containers")) and all(member.get("user") for member in containers):
         return False
+
     volumes = (*container.get("volumes", ()), *definition.get("volumes", ()))
     return any(
         (volume.get("hostPath") or volume.get("host") or "").startswith("/") and volume.get("mode") != "RO"
@@ -202,17 +228,25 @@ def _writes_to_host_as_default_user(definition: Json) -> bool:
 
 
 def _leaving_agents(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
+    """Yield an announced withdrawal for the agents that the operation removes from the cluster, if there are any."""
     if leaving := [host for host in cluster.with_role(Role.AGENT) if host.name in impact.leaving]:
         yield replace(_without_agents(impact.applies or cluster, leaving), is_announced=True)
 
 
 def _former_agents(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
+    """Yield a withdrawal for the selected hosts that run an agent now, but no longer have that role in the
+    inventory.
+    """
     surveyed = (host for host in context.limit.hosts if host.name in context.facts)
     if former := [host for host in surveyed if AGENT in context.facts[host.name].enabled and not host.has(Role.AGENT)]:
         yield _without_agents(cluster, former)
 
 
 def _relabelled_agents(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
+    """Yield a withdrawal if agents get another host name, other attributes or another fault domain.
+
+    It affects the dependents whose placement constraints match such an agent now, and will not afterwards.
+    """
     changed: dict[str, tuple[Json, Json]] = {}
     for host in context.limit.hosts:
         present = context.facts[host.name].mesos.agent if host.name in context.facts else None
@@ -243,7 +277,7 @@ def _relabelled_agents(context: ClusterReader, cluster: Cluster) -> Iterator[Wit
 
 
 def _as_listed(flags: Mapping[str, str]) -> Json:
-    """What constraints see of an agent with these flags, in the form of the master's `/slaves`."""
+    """Return the fields that constraints can test of an agent with these flags, as in the master's `/slaves`."""
     domain = None
     with suppress(ValueError):  # it is not set, or names a file
         domain = json.loads(flags.get("domain", ""))
@@ -252,6 +286,7 @@ def _as_listed(flags: Mapping[str, str]) -> Json:
 
 
 def _without_agents(cluster: Cluster, hosts: Sequence[Host]) -> Withdrawal:
+    """Return the withdrawal of the agents on `hosts`. It affects dependents whose constraints allow no other agent."""
     names = [host.name for host in hosts]
     gone = [agent_hostname(cluster, host) for host in hosts]
     staying = [agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT) if host.name not in names]
@@ -273,16 +308,22 @@ def _without_agents(cluster: Cluster, hosts: Sequence[Host]) -> Withdrawal:
 
 
 def _names(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
+    """Yield a withdrawal if a host serves DNS names and VIPs now, and no host will afterwards."""
     if any(NAMES.service in facts.enabled for facts in hosts) and not cluster.with_role(Role.NAMES):
         yield _NO_NAMES
 
 
 def _ingress(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
+    """Yield a withdrawal for the URLs that the ingress may stop serving, if a selected host runs it now.
+
+    All URLs are lost if no host keeps the role. Otherwise only those outside the configured groups and ports are.
+    """
     if not any(INGRESS.service in facts.enabled for facts in hosts):
         return
     if not cluster.with_role(Role.INGRESS):
         yield _NO_INGRESS
         return
+
     settings = cluster.settings(Ingress)
     yield Withdrawal(
         id=LOST_URLS,
@@ -294,7 +335,10 @@ def _ingress(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
 
 
 def _announced(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
-    """The roles that end because that is what the operation is for."""
+    """Yield the withdrawals of DNS names and of the ingress, if the operation is meant to end that role.
+
+    That is so if it announces the end of the role, or removes all hosts that have it.
+    """
     for role, withdrawal in ((Role.NAMES, _NO_NAMES), (Role.INGRESS, _NO_INGRESS)):
         hosts = cluster.with_role(role)
         if hosts and (role in impact.ends or all(host.name in impact.leaving for host in hosts)):
@@ -302,6 +346,7 @@ def _announced(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
 
 
 def _authority(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
+    """Yield a withdrawal if the operation replaces the CA that signs the certificates of the ingress's domains."""
     domains = cluster.settings(Ingress).domains
     if not (impact.replaces_authority and domains and cluster.with_role(Role.INGRESS)):
         return

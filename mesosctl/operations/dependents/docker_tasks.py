@@ -1,4 +1,8 @@
-"""Between two restarts of Docker that end tasks: the apps of one agent have recovered before the next is touched."""
+"""Restarts Docker on an agent, and waits until Marathon has replaced the tasks that this has killed.
+
+Some restarts of the Docker daemon kill its containers. An operation then restarts one agent after the other, through
+`rule.Dependents`, so that the apps of one agent have recovered before the next is touched.
+"""
 
 from __future__ import annotations
 
@@ -19,12 +23,18 @@ from mesosctl.support.text import some
 def restart_and_wait(
     marathons: Sequence[Host], run: Run, host: Host, restart: Callable[[], None]
 ) -> HostFailure | None:
-    """Call `restart`, and wait until the host's Docker apps have as many ready instances as before."""
+    """Call `restart`, and wait until the host's Docker apps have as many ready instances as before.
+
+    `marathons` are the hosts that may be asked for the apps. Returns a failure if Marathon does not answer, in which
+    case nothing is restarted, or if the apps do not recover in time. Otherwise returns None.
+    """
     listed = wait_until(
         lambda: listing.ask_in(run, marathons), timeout=after.SETTLE_SECONDS, interval=after.POLL_SECONDS
     )
     if not listed:
         return _failure("Docker was not restarted: Marathon does not answer, and would not replace its tasks")
+
+    # Note the ready tasks on this host, which the restart will kill.
     agent = run.facts[host.name].mesos.agent
     hostnames = {*host.aliases, agent.flags.get("hostname") if agent else None}
     before = _docker_apps(listed)
@@ -34,9 +44,11 @@ def restart_and_wait(
         for instance in app.instances
         if instance.ready and instance.host in hostnames
     }
+
     restart()
     if not (ended and run.is_alive(host.name)):
         return None
+
     behind = _behind(before, before, ended)
 
     def have_recovered() -> bool:
@@ -58,7 +70,10 @@ def _docker_apps(listed: Listing) -> dict[str, AppState]:
 
 
 def _behind(before: Mapping[str, AppState], now: Mapping[str, AppState], ended: Collection[str]) -> list[str]:
-    """The apps that have yet to replace their `ended` tasks, which Marathon may still list as running."""
+    """Return the ids of the apps that have not replaced their killed tasks yet.
+
+    Marathon may still list a killed task as running, so such a task never counts as ready.
+    """
     behind = []
     for id, app in before.items():
         if id in now and any(instance.task in ended for instance in app.instances):

@@ -1,7 +1,8 @@
-"""Marathon's apps, pods and jobs, as one of its own hosts gets them.
+"""Fetches the list of Marathon's apps, pods and jobs, for the checks before and after an operation.
 
-The host asks with the password that it has, so this also works while passwords and authorities change, and on a control
-machine that has lost them. It takes one round trip on a connection that the survey has opened already.
+The requests are made over SSH by a host that runs Marathon, with the password that this host has. So they also work
+while passwords and CAs are being replaced, and from a control machine (where mesosctl runs) that has lost them.
+Fetching takes one round trip, on the connection that was opened to gather the host's facts.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ _TIMEOUT = 60.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Listing:
-    """Marathon's answers. They stay JSON, because a run that changes nothing hardly reads them."""
+    """Marathon's apps, pods and jobs. They are not decoded, because a run that changes nothing hardly reads them."""
 
     apps: Sequence[Json] = ()
     pods: Sequence[Json] = ()
@@ -39,7 +40,10 @@ class Listing:
 
 
 def has_run(context: ClusterReader) -> bool:
-    """Whether the surveyed hosts show that the cluster's Marathon was ever started."""
+    """Whether the gathered facts show that the cluster's Marathon was ever started.
+
+    If there are no facts of a Marathon host, a started service on any other host counts as evidence.
+    """
     hosts, facts = context.cluster.with_role(Role.MARATHON), context.facts
     if any(host.name in facts for host in hosts):
         return any(MARATHON in host_facts.started | host_facts.running for host_facts in facts.values())
@@ -47,12 +51,12 @@ def has_run(context: ClusterReader) -> bool:
 
 
 def may_run(facts: Facts, name: str) -> bool:
-    """Whether a service is running. Only systemd says so for sure."""
+    """Whether the service may be running. Only systemd tells for sure; elsewhere it counts if it was ever started."""
     return name in (facts.running if facts.init == "systemd" else facts.started)
 
 
 def marathon_hosts(context: ClusterReader, *, without: Collection[str]) -> list[Host]:
-    """The hosts worth asking; first those where the survey found Marathon running."""
+    """Return the reachable Marathon hosts that are not in `without`, first those on which Marathon was running."""
     excluded = {*without, *context.unreachable}
     hosts = [host for host in context.cluster.with_role(Role.MARATHON) if host.name not in excluded]
     return sorted(
@@ -61,7 +65,7 @@ def marathon_hosts(context: ClusterReader, *, without: Collection[str]) -> list[
 
 
 def as_surveyed(context: ClusterReader, *, without: Collection[str], with_jobs: bool = False) -> Listing | None:
-    """Like `ask`, but does not try Marathons that the survey found stopped."""
+    """Like `fetch_listing`, but ask only the Marathons that the gathered facts do not show to be stopped."""
     facts = context.facts
     hosts = marathon_hosts(context, without=without) if has_run(context) else []
     candidates = [host for host in hosts if host.name not in facts or may_run(facts[host.name], MARATHON)]
@@ -69,7 +73,7 @@ def as_surveyed(context: ClusterReader, *, without: Collection[str], with_jobs: 
 
 
 def ask(context: ClusterReader, hosts: Sequence[Host], *, with_jobs: bool = False) -> Listing | None:
-    """The first answer of these hosts' Marathons; None if none has a leader."""
+    """Ask the Marathons on these hosts in turn, and return the first listing. Return None if none has a leader."""
     if not hosts:
         return None
     with context.on(*hosts).open_run() as run:
@@ -77,7 +81,7 @@ def ask(context: ClusterReader, hosts: Sequence[Host], *, with_jobs: bool = Fals
 
 
 def ask_in(run: Run, hosts: Sequence[Host], *, with_jobs: bool = False) -> Listing | None:
-    """Like `ask`, over the connections of a run that is under way."""
+    """Like `fetch_listing`, but use the connections of a run that is already open."""
     for host in hosts:
         program = _program(run.cluster, host, with_jobs=with_jobs)
         try:
@@ -90,7 +94,10 @@ def ask_in(run: Run, hosts: Sequence[Host], *, with_jobs: bool = False) -> Listi
 
 
 def _program(cluster: Cluster, host: Host, *, with_jobs: bool) -> str:
-    """Apps and pods are requested at the same time, but printed in turn: long lines would get mixed up."""
+    """Return the shell program that requests the listing on a Marathon host, and prints it.
+
+    Apps and pods are requested at the same time, but printed in turn, because long lines would get mixed up.
+    """
 
     def get(path: str) -> str:
         return f'"$({packed(service.get_path(cluster, host, path))})"'
@@ -102,8 +109,10 @@ def _program(cluster: Cluster, host: Host, *, with_jobs: bool) -> str:
 
 
 def _read(answer: PrintedValues) -> Listing | None:
+    """Return the listing that the host's program has printed, or None if the apps or the pods are missing."""
     apps, pods = document_in(answer.first("apps")), document_in(answer.first("pods"))
     if not (isinstance(apps, dict) and isinstance(apps.get("apps"), list) and isinstance(pods, list)):
         return None
-    jobs = document_in(answer.first("jobs"))  # earlier releases have none
+    # The Marathon of earlier releases has no jobs.
+    jobs = document_in(answer.first("jobs"))
     return Listing(apps=apps["apps"], pods=pods, jobs=jobs if isinstance(jobs, list) else ())

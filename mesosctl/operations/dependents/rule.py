@@ -1,4 +1,8 @@
-"""The steps of the rule, in the order in which the runner calls them."""
+"""Checks that an operation harms no app or job without the operator's knowledge.
+
+The runner (`operations/runner.py`) makes one `Dependents` for each operation that it performs. It calls `check` on the
+plan, `note_working` right before the first change, and `await_working` after the last one.
+"""
 
 from __future__ import annotations
 
@@ -17,29 +21,36 @@ from mesosctl.operations.refusals import refuse
 
 @dataclass
 class Dependents:
-    """The apps and jobs of a cluster, during one operation."""
+    """Watches over a cluster's apps, pods and jobs during one operation."""
 
     context: ClusterReader
     impact: Impact
     lost: Collection[str]
     """The hosts that must not be contacted."""
     losses: list[str] = field(default_factory=list, init=False)
-    """What apps and jobs will lose, for the plan."""
+    """A line of the plan for each thing that apps or jobs will lose. `check` fills it."""
     _listing: Listing | None = field(default=None, init=False)
+    """Marathon's apps before the first change, or None if it has not been asked or did not answer."""
     _is_asked: bool = field(default=False, init=False)
     _named: set[str] = field(default_factory=set, init=False)
+    """The ids of the apps, pods and jobs that `losses` lists. They need not work afterwards."""
 
     def check(self) -> None:
-        """Raise RefusedError if apps or jobs will lose something, unless the operator has accepted that."""
+        """Find out what apps and jobs will lose, such as secrets or URLs, and store it in `losses`.
+
+        Raises RefusedError for a loss that is not the purpose of the operation, unless the operator has accepted it.
+        """
         taken = before.withdrawals(self.context, self.impact)
         if not taken:
             return
+
         is_certain = any(withdrawal.is_certain for withdrawal in taken)
         self._ask(with_jobs=is_certain)
         if self._listing is None:
             if is_certain and listing.has_run(self.context):
                 self.losses = ["Marathon does not answer, so the apps and jobs that this concerns are unknown"]
             return
+
         losses = before.losses(taken, self._listing)
         unannounced = (loss.refusal() for loss in losses if not loss.withdrawal.is_announced)
         refuse(unannounced, self.context.accepted)
@@ -47,12 +58,14 @@ class Dependents:
         self.losses = list(map(str, losses))
 
     def note_working(self, *, afresh: bool) -> AppWatch | None:
-        """Note which apps work, right before the first change. Pass `afresh` if time has passed since `check`.
+        """Record which apps work, right before the first change. Pass `afresh` if time has passed since `check`.
 
-        Returns the function that waits for the apps after a restart that ends tasks, or None if none is needed.
+        Returns the function through which the run makes a restart that kills tasks, and which then waits for the apps
+        to recover. Returns None if the operation's apps are not watched, or there are no apps.
         """
         if not self.impact.is_watched:
             return None
+
         if afresh or not self._is_asked:
             self._ask(with_jobs=False)
         is_silent = self._listing is None and listing.has_run(self.context)
@@ -63,13 +76,15 @@ class Dependents:
         return self._watch_restart if may_have_apps else None
 
     def await_working(self, edited_cluster: Cluster | None) -> None:
-        """Wait for the apps that worked before. Raises MesosctlError for one that fails, unless the plan named it.
+        """Wait until the apps that worked before the operation work again.
 
-        `edited_cluster` is the cluster that the inventory declares now, if the operation has rewritten it.
+        Raises MesosctlError if one does not, unless the plan has listed it. `edited_cluster` is the cluster that the
+        inventory declares now, if the operation has rewritten the inventory.
         """
         context, earlier = self.context, self._listing
         if not (self.impact.is_watched and earlier and (earlier.apps or earlier.pods)):
             return
+
         from mesosctl.operations.dependents import after  # a run without changes does not import Marathon's model
 
         expected = after.working(context, earlier, named={*self._named, *self.impact.interrupted}, lost=self.lost)
@@ -78,10 +93,12 @@ class Dependents:
         after.await_working(context, expected, without={*self.lost, *self.impact.leaving})
 
     def _watch_restart(self, run: Run, host: Host, restart: Callable[[], None]) -> HostFailure | None:
+        """Call `restart`, which restarts Docker on the host, and wait for the apps. Return None unless that fails."""
         from mesosctl.operations.dependents import docker_tasks  # imports Marathon's model
 
         if self._listing is None and not run.facts[host.name].mesos.tasks:
-            restart()  # a stopped cluster needs no Marathon for this
+            # A stopped cluster has no tasks to replace, so it does not need Marathon for the restart.
+            restart()
             return None
         marathons = listing.marathon_hosts(self.context, without=self.lost)
         return docker_tasks.restart_and_wait(marathons, run, host, restart)

@@ -1,7 +1,8 @@
-"""What an app, a pod or a job uses of the names and the ingress, according to Marathon's model.
+"""Tells whether an app, a pod or a job uses the cluster's DNS names or its ingress (the load balancer).
 
-The model cannot read every definition of another Marathon. If a whole service ends, such a definition counts as one of
-its users, so that the operator decides.
+`before.py` needs this to warn of an operation that turns off or restricts one of them. The definition is parsed with
+our model of Marathon, which cannot read every definition that another Marathon accepts. If a whole service is turned
+off, an unreadable definition counts as one of its users, so that the operator decides.
 """
 
 from __future__ import annotations
@@ -20,29 +21,33 @@ from mesosctl.tasks.sections.ingress import Ingress
 
 
 class Uses:
-    """The uses of one definition: that of an app or a pod, or a job's `run`."""
+    """Answers what one definition uses: that of an app or a pod, or the `run` section of a job."""
 
     def __init__(self, id: str, definition: Json) -> None:
         self._spec = _parsed(id, definition)
 
     def names(self) -> bool:
+        """Whether it has a VIP or refers to one of the cluster's DNS names."""
         return self._spec is None or uses_names(self._spec)
 
     def ingress_labels(self) -> bool:
-        """Whether its labels ask for a route. They may also keep every port off the ingress."""
+        """Whether its labels ask the ingress for a route. Labels that only keep its ports off the ingress do not
+        count.
+        """
         if self._spec is None:
             return True
         return isinstance(self._spec, App) and has_labels(self._spec) and bool(self._routes())
 
     def host_name_in(self, domains: Collection[str]) -> bool:
-        """Whether one of its host names is among these, which may have wildcards."""
+        """Whether one of its host names on the ingress is among `domains`, which may have wildcards."""
         names = (name for route in self._routes() for name in route.hosts)
         return self._spec is None or any(name in domains or f"*.{name.partition('.')[2]}" in domains for name in names)
 
     def url_outside(self, settings: Ingress, served: Iterable[AppUrl]) -> bool:
-        """Whether an ingress with these settings would stop serving one of these URLs.
+        """Whether an ingress with these settings would stop serving one of the URLs in `served`.
 
-        Every `bootstrap` asks this, so an unreadable definition is left to the check after the operation.
+        The answer is False for an unreadable definition, because every `bootstrap` asks this. The check after the
+        operation covers such an app.
         """
         ingress = IngressFacts(public_groups=frozenset(settings.groups), service_ports=tuple(settings.ranges))
         routes = {route.index: route for route in self._routes()}
@@ -54,6 +59,7 @@ class Uses:
         return False
 
     def _routes(self) -> tuple[IngressRoute, ...]:
+        """Return the routes that an app asks of the ingress, including those that are refused for a wrong label."""
         if not isinstance(self._spec, App):
             return ()
         exposed = exposure(self._spec)
@@ -61,8 +67,10 @@ class Uses:
 
 
 def _parsed(id: str, definition: Json) -> RunSpec | None:
+    """Return the parsed app or pod, or None if the model cannot read it. A job is returned as an app."""
     try:
-        if not id.startswith("/"):  # only a job's id is not a path
+        # The ids of apps and pods are paths, so this is a job.
+        if not id.startswith("/"):
             return job_app(read({"id": id, "run": definition}, JobSpec))
         written = {name: value for name, value in definition.items() if name not in ADDED_FIELDS} | {"id": id}
         return parse_pod(written) if "containers" in written else parse_app(written)

@@ -1,4 +1,4 @@
-"""Runs the operator's own commands on the hosts."""
+"""Runs an operator's own shell command on the hosts of a cluster, for `mesosctl exec`."""
 
 from __future__ import annotations
 
@@ -27,15 +27,15 @@ class ExecResult:
     status: int | None = None
     """Exit status, or None if the command did not start or finish."""
     lines: list[str] = field(default_factory=list)
-    """Its output, secrets masked."""
+    """The lines of its output, with secrets masked."""
 
 
 def execute(run: Run, command: str, on_line: OnLine) -> dict[str, ExecResult]:
-    """Run a command, a text for sh, on all hosts of the run at once, and return each host's result. Both outputs are
-    joined.
+    """Run a shell command on all hosts of the run in parallel, and return each host's result by name.
 
-    A host whose command exits with another status than 0 counts as failed in the run's report. The audit log records
-    the run. Returns after Ctrl-C as well; the run's report then says so.
+    Standard output and standard error are merged. A host whose command exits with a status other than 0 counts as
+    failed in the run's report. The audit log records the run. The function also returns after Ctrl-C, and marks the
+    report as interrupted.
     """
     outcomes = {host.name: ExecResult(host=host.name) for host in run.hosts}
     error: BaseException | None = None

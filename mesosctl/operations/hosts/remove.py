@@ -1,8 +1,12 @@
-"""`remove`: takes a host out of the cluster for good.
+"""The operation behind `mesosctl remove`, which takes a host out of the cluster for good.
 
-The steps: move its volumes and its tasks, let its ZooKeeper server leave the ensemble, undo everything on it except
-the volumes that cannot move, take it out of the inventory, and tell the other hosts. Each can be repeated, so the
-operation continues after an interruption.
+It moves the host's persistent volumes and tasks to other agents, and takes its ZooKeeper server out of the ensemble. It
+then undoes everything that mesosctl has set up on the host, but keeps the volumes that cannot move. Finally it deletes
+the host from the inventory, and reconfigures the other hosts. Each step can be repeated, so running the command again
+continues after an interruption.
+
+With `--force` the host counts as lost: it is never contacted, and its tasks and volumes are given up. `replace` uses
+the functions of this module too.
 """
 
 from __future__ import annotations
@@ -37,6 +41,7 @@ from mesosctl.operations.upgrade.implicit import ImplicitUpgrade
 from mesosctl.support.addresses import is_address
 
 AGAIN = "then run this again"
+"""The end of the advice that is printed after a failure."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,25 +49,28 @@ class Update(Plan):
     """The plan to apply a changed inventory to the hosts that stay."""
 
     upgrade: ImplicitUpgrade | None = None
-    """Set if that also gives them another version."""
+    """Set if applying the inventory also changes their version."""
     dry_runs: Sequence[Report] = ()
-    """Of all the runs that the operation consists of. They show what restarts."""
+    """The dry runs of all parts of the operation. They show which services will restart."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Departure(Update):
+    """The plan for one host to leave the cluster."""
+
     host: Host
     force: bool
     """The host is lost for good, and is not contacted."""
     inventory: bytes
-    """Its text without the host."""
+    """The text of the inventory without the host."""
     zookeeper_members: Sequence[str]
-    """Those that stay."""
+    """The names of the ZooKeeper servers that stay."""
     moves: Moves | None = None
-    """None if the host has no agent that a master knows."""
+    """How the host's tasks will move to other agents. None if it has no agent that a master knows."""
     holdings: Sequence[Holdings] = ()
-    """What its agent holds; empty if it is not contacted."""
+    """The tasks and volumes on the host's agent. Empty if the host is not contacted."""
     volumes: VolumePlan = field(default_factory=VolumePlan)
+    """Which of the host's persistent volumes will move, and which will be lost."""
     moves_volumes: bool = False
     """False if all volumes are given up: the host is lost, or the operator wants them deleted."""
 
@@ -81,7 +89,10 @@ class Departure(Update):
 
     @property
     def interrupted(self) -> set[str]:
-        """The apps and pods that lose instances without a replacement. Those that move with their data must return."""
+        """The apps and pods that lose instances without a replacement.
+
+        Apps that move together with their volumes are not among them, so they must work again afterwards.
+        """
         killed = self.moves.killed if self.moves else set()
         unplanned = {task.app for task in self.unplanned_tasks}
         return (killed | unplanned | self.volumes.lost_apps) - self.volumes.moved_apps
@@ -89,11 +100,14 @@ class Departure(Update):
 
 @dataclass
 class Remove(Operation[Departure, Outcome]):
+    """Removes one host. The fields are mostly the options of `mesosctl remove`."""
+
     host: Host
     force: bool = False
     timeout: float = TIMEOUT
     delete_volumes: bool = False
     meter: Meter = unmetered
+    """Reports the progress of copying a volume."""
     inventory: bytes | None = None
     """The text of the inventory with the host, if the file no longer lists it."""
     action = "remove"
@@ -122,10 +136,14 @@ class Remove(Operation[Departure, Outcome]):
 
 @dataclass
 class FinishDeparture(Operation[Update, Outcome]):
-    """Updates the other hosts after an operation has deleted a host from the inventory, and was interrupted."""
+    """Finishes a `remove` or `replace` that was interrupted after it had deleted the host from the inventory.
+
+    What remains to be done is to reconfigure the other hosts.
+    """
 
     action: str
     name: str
+    """The name of the host that has left."""
     may_shrink = True
 
     def plan(self, context: ClusterReader) -> Update:
@@ -135,7 +153,9 @@ class FinishDeparture(Operation[Update, Outcome]):
         plan = super().preview(plan, context)
         if plan.report:
             raise_if_failed(plan.report, AGAIN)
-        plan = replace(plan, pending=True, question=plan.question if plan.pending else "")  # the marker has to go
+
+        # Even if no host differs, `apply` must run to delete the departure marker. That needs no confirmation.
+        plan = replace(plan, pending=True, question=plan.question if plan.pending else "")
         return replace(plan, upgrade=upgrade_of(context, plan.report))
 
     def apply(self, plan: Update, context: ClusterWriter) -> Outcome:
@@ -152,14 +172,16 @@ def departure(
     inventory: bytes | None = None,
     successor: str = "",
 ) -> Departure:
-    """What has to happen for a host to leave. Raises RefusedError if it cannot.
+    """Return the plan for a host to leave the cluster. Raises RefusedError if it cannot leave.
 
-    `inventory` is the text that the file will have before that, and `successor` a host that will have joined by then.
+    `force` means that the host is lost. `inventory` is the text that the inventory file will have when the host leaves,
+    if that is not its present text. `successor` is the name of a host that will have joined by then.
     """
     path = context.cluster.path
     text = edit.without_host(path, host.name, inventory)
     if force:
         text = edit.with_lost_host(path, text, address_of(host))
+
     after = context.with_inventory(text)
     plan = Departure(
         question=f"Remove {host.name}?",
@@ -169,6 +191,8 @@ def departure(
         inventory=text,
         zookeeper_members=[member.name for member in after.cluster.with_role(Role.ZOOKEEPER)],
     )
+
+    # Try out the cleanup of the leaving host, and plan the move of its tasks.
     if not force:
         alone = context.on(host).accepting("zookeeper-members")  # it will have left the ensemble by then
         steps = reset.steps(alone.limit, data=True, keep_access=frozenset())
@@ -177,17 +201,24 @@ def departure(
         plan = replace(plan, changes=[*plan.changes, PlannedRun(alone, steps, revert=True)], dry_runs=[report])
         if host.has(Role.AGENT):
             plan = _with_agent(plan, alone, successor)
+
+    # Decide what happens to its persistent volumes.
     if force or delete_volumes:
         plan = replace(plan, volumes=volume_moves.plan_giving_up(context, host))
     elif host.has(Role.AGENT):
         volumes = volume_moves.plan_moves(context, host, plan.holdings, successor)
         plan = replace(plan, volumes=volumes, moves_volumes=True)
+
+    # Find out what will change on the hosts that stay.
     of_others = dry_run_of(after)
     return replace(plan, upgrade=upgrade_of(after, of_others), dry_runs=[*plan.dry_runs, of_others])
 
 
 def dry_run_of(context: ClusterReader) -> Report:
-    """What applying the inventory would change. A host that does not answer is left to the real run."""
+    """Return a report of what applying the inventory would change.
+
+    A host that does not answer is no error here. The real run deals with it.
+    """
     report = context.dry_run_steps(workflow.steps_for(context.limit), diff=True)
     if report.interrupted:
         raise KeyboardInterrupt
@@ -195,9 +226,10 @@ def dry_run_of(context: ClusterReader) -> Report:
 
 
 def upgrade_of(context: ClusterReader, dry_run: Report | None) -> ImplicitUpgrade | None:
-    """The change of version that applying the inventory brings along.
+    """Return the change of version that applying the inventory would cause, or None if there is none.
 
-    It is announced and not refused, because `upgrade` may itself be refused until a lost server has been replaced.
+    Such a change is announced instead of refused, because `upgrade` may itself be refused until a lost server has been
+    replaced.
     """
     if not implicit.is_possible(context):
         return None
@@ -205,30 +237,38 @@ def upgrade_of(context: ClusterReader, dry_run: Report | None) -> ImplicitUpgrad
 
 
 def _with_agent(plan: Departure, context: ClusterReader, successor: str) -> Departure:
+    """Return the plan with the tasks and volumes that the leaving agent holds, and with the moves of those tasks.
+
+    The plan gets no moves if no master knows the agent, or if no master answers and the agent has no tasks.
+    """
     with context.open_run() as run:
         run.gather()
     raise_if_failed(run.report, AGAIN)
     agent = run.facts[plan.host.name].mesos
     plan = replace(plan, holdings=at_stake(context))
+
     try:
         with context.apis() as apis:
             is_registered = apis.master().find(plan.host) is not None
     except MesosctlError:
         if agent.tasks:
-            raise  # they could be moved, once a master responds
+            # The tasks could be moved once a master responds, so do not give them up.
+            raise
         return plan
     if not is_registered:
         return plan
+
     with draining(context, plan.host) as drain:
         return replace(plan, moves=drain.plan(successor))
 
 
 def depart(context: ClusterWriter, plan: Departure, timeout: float, meter: Meter) -> None:
-    """Empty the host's agent, undo everything on it, and remove it from the inventory and the other hosts' files."""
+    """Carry out the plan: empty the agent, clean up the host, edit the inventory, and reconfigure the other hosts."""
     host = plan.host
     if plan.force:
         abandon(context, plan)
         return
+
     if host.has(Role.AGENT):
         _empty_agent(context, plan, timeout, meter)
     _leave_ensemble(context, host)
@@ -237,14 +277,16 @@ def depart(context: ClusterWriter, plan: Departure, timeout: float, meter: Meter
 
 
 def abandon(context: ClusterWriter, plan: Departure) -> None:
-    """Continue without a lost host."""
+    """Remove a lost host without contacting it: give up its volumes and its agent, and reconfigure the other hosts."""
     host = plan.host
     names = volume_moves.hostnames(context.cluster, host)
     try:
         volume_moves.give_up_volumes(context, host, names)
         has_given_up = True
-    except MesosctlError:  # Marathon may have run only there
+    # The only Marathon may have run on the lost host. Try again when the other hosts have been reconfigured.
+    except MesosctlError:
         has_given_up = False
+
     mark_gone(context, host)
     after = write_inventory(context, host.name, plan.inventory)
     update_other_hosts(after, host.name)
@@ -253,17 +295,25 @@ def abandon(context: ClusterWriter, plan: Departure) -> None:
 
 
 def _empty_agent(context: ClusterWriter, plan: Departure, timeout: float, meter: Meter) -> None:
-    """Volumes move before the drain, so that an app whose move fails can start again where it was."""
+    """Move the agent's volumes and tasks to other agents, and give up the volumes that remain.
+
+    The volumes move before the tasks are drained, so that an app whose move fails can start again where it was.
+    """
     host = plan.host
     can_move = plan.moves_volumes and plan.volumes.is_known
     if can_move:
         volume_moves.move_volumes(context, host, plan.volumes, timeout, meter)
+
     if plan.moves:
         move_tasks(context, host, plan.moves, timeout)
     else:
         cancel_drain(context, host)
+
     if can_move:
-        volume_moves.move_volumes(context, host, plan.volumes, timeout, meter)  # those that were created meanwhile
+        # Move the volumes that were created during the drain.
+        volume_moves.move_volumes(context, host, plan.volumes, timeout, meter)
+
+    # Stop rather than give up more volumes than the operator has confirmed.
     if plan.moves_volumes:
         volume_moves.plan_giving_up(context, host).check_against(plan.volumes, host.name, "run this again")
     names = volume_moves.hostnames(context.cluster, host)
@@ -274,7 +324,10 @@ def _empty_agent(context: ClusterWriter, plan: Departure, timeout: float, meter:
 
 
 def give_up_or_warn(context: ClusterWriter, host: Host, names: Collection[str]) -> None:
-    """A cluster whose Marathon is down must still be able to lose a host."""
+    """Tell Marathon that the host's volumes are gone, and only warn if that fails.
+
+    It must be possible to remove a host while Marathon is down. `names` are the host names of its agent.
+    """
     try:
         volume_moves.give_up_volumes(context, host, names)
     except MesosctlError as error:
@@ -285,6 +338,7 @@ def give_up_or_warn(context: ClusterWriter, host: Host, names: Collection[str]) 
 
 
 def _leave_ensemble(context: ClusterWriter, leaving: Host) -> None:
+    """Take the host's ZooKeeper server out of the ensemble, if it has one."""
     if not leaving.has(Role.ZOOKEEPER):
         return
     idle = replace(leaving, roles=leaving.roles - {Role.ZOOKEEPER}, zookeeper_id=None)
@@ -294,6 +348,10 @@ def _leave_ensemble(context: ClusterWriter, leaving: Host) -> None:
 
 
 def _undo(context: ClusterWriter, host: Host, kept: Sequence[KeptVolume]) -> None:
+    """Undo everything that mesosctl has set up on the host, and delete its data except the `kept` volumes.
+
+    The operator's SSH key stays if nobody could log in without it.
+    """
     without_other_login = locked_out(context)
     steps = reset.steps(context.limit, data=True, keep_access=without_other_login)
     if kept:
@@ -309,19 +367,21 @@ def _undo(context: ClusterWriter, host: Host, kept: Sequence[KeptVolume]) -> Non
 
 
 def update_other_hosts(context: ClusterWriter, name: str) -> None:
-    """Apply an inventory that no longer has this host."""
+    """Apply the inventory, which no longer lists the host `name`, and delete that host's departure marker."""
     raise_if_failed(context.apply_steps(workflow.steps_for(context.limit), release_locks=True), AGAIN)
     departure_marker(context.cluster, name).unlink(missing_ok=True)
 
 
 def mark_gone(context: ClusterWriter, host: Host) -> None:
-    """Give up the agent of a lost host, and the drain that it was in."""
+    """Mark the agent of a lost host as gone, and cancel its drain if one was under way."""
     mark_agent_gone(context, host)
     cancel_drain(context, host)
 
 
 def mark_agent_gone(context: ClusterWriter, host: Host) -> None:
-    """Let the masters refuse the agent of a lost host, and the frameworks replace its tasks."""
+    """Tell the masters that a lost host's agent is gone, so that they refuse it and the frameworks replace its
+    tasks.
+    """
     if not host.has(Role.AGENT):
         return
     with context.apis() as apis:
@@ -332,7 +392,7 @@ def mark_agent_gone(context: ClusterWriter, host: Host) -> None:
 
 
 def cancel_drain(context: ClusterReader, host: Host) -> None:
-    """Scale apps back if the agent was lost during a drain."""
+    """Cancel an unfinished drain of the agent, for example because it was lost, and scale the apps back."""
     if not host.has(Role.AGENT):
         return
     with draining(context, host) as drain:
@@ -341,23 +401,28 @@ def cancel_drain(context: ClusterReader, host: Host) -> None:
 
 
 def departure_marker(cluster: Cluster, name: str) -> Path:
+    """Return the path of the file that exists while the host `name` is leaving the cluster."""
     return ClusterState(cluster.state_dir).departure_marker(name)
 
 
 def write_inventory(context: ClusterWriter, leaving: str, text: bytes) -> ClusterWriter:
-    """Write the inventory, after a marker that lets the same command resume although the hosts have changed."""
+    """Write a new inventory, and return the context for it.
+
+    The departure marker of the `leaving` host is created first. It lets the same command resume after an interruption,
+    although the inventory then lists other hosts.
+    """
     with state_folder(ClusterState(context.cluster.state_dir)):
         departure_marker(context.cluster, leaving).touch(mode=0o600)
     return context.write_inventory(text)
 
 
 def has_left_inventory(cluster: Cluster, name: str) -> bool:
-    """Whether an operation has deleted this host from the inventory, and stopped before the other hosts knew it."""
+    """Whether an operation has deleted this host from the inventory, but stopped before it reconfigured the others."""
     return not cluster.has_host(name) and departure_marker(cluster, name).exists()
 
 
 def host_named(cluster: Cluster, name: str) -> Host:
-    """Raises UsageError."""
+    """Return the inventory's host with this name. Raises UsageError if there is none."""
     if not cluster.has_host(name):
         known = ", ".join(host.name for host in cluster.hosts)
         raise UsageError(f"the inventory has no host {name}", fix=f"known: {known}")
@@ -365,7 +430,7 @@ def host_named(cluster: Cluster, name: str) -> Host:
 
 
 def address_of(host: Host) -> str:
-    """The IP address by which the other hosts know a host. Raises UsageError if nobody knows it."""
+    """Return the IP address by which the other hosts know a host. Raises UsageError if none can resolve its name."""
     if not is_address(host.ip):
         fix = f"give it its `address` in {'host_settings' if host.name == host.entry else 'the inventory'} first"
         raise UsageError(f"no host can resolve {host.entry}", fix=fix)

@@ -1,4 +1,9 @@
-"""`replace`: another host takes the place of one that is failing or lost."""
+"""The operation behind `mesosctl replace`, in which a new host takes the place of a failing or lost one.
+
+The new host is added to the inventory with the roles of the old one, and is set up. The old host then leaves as with
+`mesosctl remove` (see `remove.py`). With `--force` the old host counts as lost: it is never contacted, and the two
+hosts are swapped in one edit of the inventory.
+"""
 
 from __future__ import annotations
 
@@ -26,21 +31,27 @@ from mesosctl.transport.host_key_scan import HostKeyScan, State, scan, store
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Succession(Plan):
+    """The plan for a new host to join, and for the old one to leave."""
+
     new: Host
     host_keys: Sequence[HostKeyScan]
-    """Those of the new host that are not trusted yet."""
+    """The SSH host keys of the new host that are not trusted yet."""
     inventory: bytes
-    """Its text with the new host. It still has the old one, unless that is lost."""
+    """The text of the inventory with the new host. It still lists the old one, unless that is lost."""
     departure: remove.Departure
+    """The plan for the old host to leave."""
 
 
 class Replace(Operation[Succession, Outcome]):
-    """The new host joins first, and then the old one leaves as with `remove`."""
+    """Replaces a host. The new host joins first, and then the old one leaves as with `remove`."""
 
     action = "replace"
 
     def __init__(self, cluster: Cluster, removal: remove.Remove, new: str) -> None:
-        """`new` is an entry of a list. Raises UsageError."""
+        """`removal` describes the old host, and `new` is the new host as one would list it in the inventory.
+
+        Raises UsageError if `new` cannot be used, for example because the inventory has it already.
+        """
         self._removal = removal
         self._new = _new_host(new, cluster, removal.host.name, was_swapped=bool(removal.inventory))
 
@@ -54,16 +65,20 @@ class Replace(Operation[Succession, Outcome]):
         return [require_quorum_without(self._removal.host.name)]
 
     def plan(self, context: ClusterReader) -> Succession:
+        """Plan the joining of the new host and the departure of the old one."""
         old, force = self._removal.host, self._removal.force
         text = self._inventory(context.cluster)
         joined = context.with_inventory(text)
         new = joined.cluster.host(self._new.name)
+
+        # The new host can be contacted now only if its SSH host key is trusted already.
         host_keys = _unknown_keys(joined.cluster, new)
         if not host_keys:
             joined.survey_hosts([new, *self._witnesses(joined)])
             joined = joined.with_resolved_cluster()
         joining = remove.dry_run_of(joined)
         upgrade = remove.upgrade_of(joined, joining)
+
         if force:
             members = [member.name for member in joined.cluster.with_role(Role.ZOOKEEPER)]
             volumes = volume_moves.plan_giving_up(context, old)
@@ -73,6 +88,7 @@ class Replace(Operation[Succession, Outcome]):
         else:
             departure = self._departure(context, new, text)
         departure = replace(departure, upgrade=departure.upgrade or upgrade, dry_runs=[joining, *departure.dry_runs])
+
         question = f"Replace {old.name} by {new.name}?"
         changes = [PlannedRun(joined, workflow.steps_for(joined.limit)), *departure.changes]
         return Succession(
@@ -84,18 +100,24 @@ class Replace(Operation[Succession, Outcome]):
         return Impact(applies=joined, leaving=[departure.host.name], interrupted=departure.interrupted)
 
     def apply(self, plan: Succession, context: ClusterWriter) -> Outcome:
+        """Trust and check the new host, set it up, and remove the old one."""
         old, joined = plan.departure.host, context.with_inventory(plan.inventory)
         store(joined.cluster, plan.host_keys)
-        # Only a trusted host can be asked, so this is the first time that the safety checks see the new one.
+
+        # Only a trusted host can be contacted, so the safety checks may see the new host here for the first time.
         joined.lock_hosts([plan.new], self._witnesses(joined))
         joined = joined.with_resolved_cluster()
         if plan.host_keys:
             joined.check_steps(workflow.steps_for(joined.limit))
+
         if plan.departure.force:
             remove.abandon(context, plan.departure)
             return Outcome()
+
         joined = remove.write_inventory(context, old.name, plan.inventory)
         raise_if_failed(joined.apply_steps(workflow.steps_for(joined.limit)), remove.AGAIN)
+
+        # Plan the departure again, now that the new host has joined. It must not lose more than the operator confirmed.
         departure, fix = self._departure(joined, plan.new), f"see the new plan: mesosctl remove {old.name}"
         if departure.moves and plan.departure.moves:
             departure.moves.check_against(plan.departure.moves, old.name, fix)
@@ -103,11 +125,16 @@ class Replace(Operation[Succession, Outcome]):
             departure.volumes.check_against(plan.departure.volumes, old.name, fix)
         for change in departure.changes:
             change.check()
+
         remove.depart(joined, departure, self._removal.timeout, self._removal.meter)
         return Outcome()
 
     def _witnesses(self, joined: ClusterReader) -> list[Host]:
-        """The servers have not looked up the new host's name yet."""
+        """Return the servers whose facts must be gathered again, because they have not looked up the new host's name
+        yet.
+
+        There are none if the new host was given by its IP address.
+        """
         if is_address(self._new.address):
             return []
         return [host for host in joined.cluster.hosts if host.is_server and host.name in joined.facts]
@@ -117,8 +144,10 @@ class Replace(Operation[Succession, Outcome]):
         return remove.departure(context, old, delete_volumes=delete_volumes, inventory=inventory, successor=new.name)
 
     def _inventory(self, cluster: Cluster) -> bytes:
+        """Return the text of the inventory with the new host. A lost old host is moved to `lost_hosts`."""
         old, force = self._removal.host, self._removal.force
         text = self._removal.inventory or edit.read(cluster.path)
+
         if not cluster.has_host(self._new.name):
             new, usual = self._new, Ssh()
             text = edit.with_successor(
@@ -132,13 +161,19 @@ class Replace(Operation[Succession, Outcome]):
                 user=None if new.user == usual.user else new.user,
                 port=None if new.port == usual.port else new.port,
             )
-        elif force:  # the operator or an interrupted run has added it
+        # The operator or an interrupted run has added the new host already.
+        elif force:
             text = edit.without_host(cluster.path, old.name, text)
+
         return edit.with_lost_host(cluster.path, text, remove.address_of(old)) if force else text
 
 
 def _new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> GivenHost:
-    """`was_swapped`: the file no longer lists the old host. Raises UsageError."""
+    """Parse the new host as it was given on the command line. Raises UsageError if it cannot be added.
+
+    Its name and address must not be in the inventory yet, unless it was put there for this replacement: by an
+    interrupted run, or by the operator. `was_swapped` means that the inventory file no longer lists the `old` host.
+    """
     [target] = targets([text], are_named_after_address=cluster.origins.has_lists)
     if (target.user, target.port) != (Ssh().user, Ssh().port) and not cluster.origins.has_lists:
         raise UsageError(
@@ -146,6 +181,7 @@ def _new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> Gi
             fix=f"specify only NAME=ADDRESS; or add the host to the inventory, bootstrap, and then remove {old}",
         )
 
+    # Several hosts can be behind one address that forwards an SSH port to each. The port then tells them apart.
     ways_in = {host.name: destination(host) for host in cluster.hosts}
     at_address = {name: ssh.port for name, (address, ssh) in ways_in.items() if address == target.address}
     is_forwarded = target.port != Ssh().port and bool(at_address or is_loopback(target.address))
@@ -169,8 +205,10 @@ def _new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> Gi
 
 
 def _unknown_keys(cluster: Cluster, host: Host) -> list[HostKeyScan]:
-    """The SSH host keys that are not known yet. Raises MesosctlError if the host does not answer, or its key differs
-    from the known one."""
+    """Scan the host's SSH host keys, and return those that are not known yet.
+
+    Raises MesosctlError if the host does not answer, or if its key differs from the known one.
+    """
     findings = scan(cluster, [host])
     for finding in findings:
         if finding.problem:
@@ -181,7 +219,10 @@ def _unknown_keys(cluster: Cluster, host: Host) -> list[HostKeyScan]:
 
 
 def _changed_key(cluster: Cluster, finding: HostKeyScan) -> MesosctlError:
-    """`hosts trust --replace` would not help, because the inventory does not have the host yet."""
+    """Return the error for a new host whose SSH host key differs from the known one.
+
+    It does not suggest `hosts trust --replace`, which would not help because the inventory does not have the host yet.
+    """
     assert finding.key
     what = f"its SSH host key has changed, or is revoked: it presents {finding.key.fingerprint}"
     if finding.pinned or not finding.stored:

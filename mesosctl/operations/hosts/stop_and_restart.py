@@ -1,4 +1,4 @@
-"""`stop-cluster` and `restart`."""
+"""The operations behind `mesosctl stop-cluster` and `mesosctl restart`."""
 
 from __future__ import annotations
 
@@ -18,13 +18,17 @@ from mesosctl.tasks.component import Component
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StopPlan(Plan):
+    """The plan to stop the services, with the consequences that the operator is shown first."""
+
     outages: Sequence[str]
-    """What stops serving, a sentence each."""
+    """A sentence for each thing that stops working at once."""
     deadlines: Sequence[str]
-    """After what time tasks end, likewise."""
+    """A sentence for each time limit after which tasks are killed if the services are still stopped."""
 
 
 class StopCluster(Operation[StopPlan, Outcome]):
+    """Stops the cluster's services on the selected hosts."""
+
     action = "stop-cluster"
 
     def plan(self, context: ClusterReader) -> StopPlan:

@@ -1,4 +1,8 @@
-"""Releases the locks that a killed run has left on the hosts."""
+"""The operation behind `mesosctl unlock`, which releases the locks that a killed run has left on the hosts.
+
+A run of mesosctl locks the hosts that it changes, so that two operators cannot change them at once. The lock on each
+host records its "holder": the run, its owner, and any program that the run is still executing there.
+"""
 
 from __future__ import annotations
 
@@ -22,16 +26,20 @@ QUESTION = "If that run is still in progress, it will stop at its next step. Rel
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UnlockPlan(Plan):
     holders: Mapping[str, Holder]
-    """By host."""
+    """The holder of each lock, by host name."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Unlocked(Outcome):
     released: Sequence[str]
+    """The names of the hosts whose locks were released."""
 
 
 class Unlock(Operation[UnlockPlan, Unlocked]):
-    """The reports of its plan and outcome have the hosts that could not be asked or released."""
+    """Releases the locks on the selected hosts.
+
+    The reports in its plan and its outcome list the hosts that could not be asked or unlocked.
+    """
 
     action = "unlock"
     works_without_vault = True
@@ -39,13 +47,19 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
     accepts = (authority.CLUSTER_SECRETS, authority.CLUSTER_SECURED)
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
+        """Return no hosts, so that the runner does not try to lock any."""
         return ()
 
     def plan(self, context: ClusterReader) -> UnlockPlan:
+        """Read the locks of the selected hosts.
+
+        Raises RefusedError if a run that holds one is still alive on this machine, or has a program running on a host.
+        """
         with context.open_run() as run:
             answers = probe.ask(run, "lock", lambda host: "! read_lock || say_holder held_by\n")
         texts = {host.name: answers[host.name].first("held_by") for host in run.alive}
         holders = {name: Holder.parse(text) for name, text in texts.items() if text}
+
         for holder, _ in by_run(holders):
             if is_running_here(holder):
                 raise RefusedError(
@@ -54,15 +68,19 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
                 )
         if any(holder.program for holder in holders.values()):
             raise RefusedError(locks_text(holders), fix=FINISHING)
+
         return UnlockPlan(pending=bool(holders), question=QUESTION, holders=holders, report=run.report)
 
     def apply(self, plan: UnlockPlan, context: ClusterWriter) -> Unlocked:
+        """Release the locks that the plan has shown, and record each release as a change."""
         hosts = [host for host in context.limit.hosts if host.name in plan.holders]
         with context.on(*hosts).open_run() as run:
             _release(run, plan.holders)
         for host in run.alive:
             holder = plan.holders[host.name]
             context.record_change(f"lock of {holder.owner} (run {holder.run})", host.name)
+
+        # Report the hosts that failed during the plan together with those that failed now.
         failures = {**(plan.report.failures if plan.report else {}), **run.report.failures}
         report = Report(run_id=run.report.run_id, cluster=context.cluster.name, action=self.action)
         report.hosts = {name: HostReport(host=name, failure=failure) for name, failure in failures.items()}
@@ -71,7 +89,7 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
 
 
 def _release(run: Run, holders: Mapping[str, Holder]) -> None:
-    """Only the locks that were shown: one that another run has taken meanwhile stays."""
+    """Release the locks of these holders. A lock that another run has taken since the plan stays."""
     answers = probe.ask(run, "unlock", lambda host: release_program(holders[host.name].run))
     for host in run.alive:
         if text := answers[host.name].first("held_by"):

@@ -1,4 +1,8 @@
-"""What `stop-cluster` tells before it asks: what stops serving, and by when the services must be back."""
+"""Writes the warnings that `mesosctl stop-cluster` prints before it asks for confirmation.
+
+An "outage" is something that stops working at once. A "deadline" is a time by which the services must be back, because
+running tasks are killed after it. Throughout, `stopping` has the hosts whose services will be stopped.
+"""
 
 from __future__ import annotations
 
@@ -15,10 +19,11 @@ from mesosctl.tasks.status import majority
 USUAL_RECOVERY_SECONDS = 15 * 60.0
 """How long the executors of Apache Mesos and of releases before 0.6 wait for their agent."""
 USUAL_FAILOVER_SECONDS = 7 * 24 * 3600.0
+"""The `failover_timeout` that is assumed for a Marathon whose flags give none."""
 
 
 def outages(cluster: Cluster, stopping: Sequence[Host]) -> Iterator[str]:
-    """What clients and apps lose at once."""
+    """Yield a message for each thing that clients and apps lose as soon as the services stop."""
     if ingress := _names(stopping, Role.INGRESS):
         yield f"The ingress on {host_list(ingress, 60)} will stop serving the URLs and service ports of apps."
     if names := _names(stopping, Role.NAMES):
@@ -41,11 +46,15 @@ def outages(cluster: Cluster, stopping: Sequence[Host]) -> Iterator[str]:
 
 
 def deadlines(cluster: Cluster, stopping: Sequence[Host], facts: Mapping[str, Facts]) -> list[str]:
-    """After what time tasks end. Empty if they keep running however long the stop lasts."""
+    """Return a sentence for each time limit after which tasks are killed.
+
+    The list is empty if all tasks keep running however long the stop lasts.
+    """
     return [*_without_agents(cluster, stopping, facts), *_without_marathon(cluster, stopping, facts)]
 
 
 def _without_agents(cluster: Cluster, stopping: Sequence[Host], facts: Mapping[str, Facts]) -> Iterator[str]:
+    """Yield sentences that say how long tasks survive without their agent, one for each `recovery_timeout` in use."""
     agents = [name for name in _names(stopping, Role.AGENT) if name in facts]
     if agents and "disable_checkpoint" in cluster.marathon.flags:
         yield "Marathon's tasks will end with their agents, because marathon.flags has disable_checkpoint."
@@ -63,14 +72,21 @@ def _without_agents(cluster: Cluster, stopping: Sequence[Host], facts: Mapping[s
 
 
 def _unrecorded_timeout(facts: Facts) -> float:
-    """Of a task that Apache Mesos or an earlier release has started. An endless timeout came after that."""
+    """Return the recovery timeout, in seconds, of a task for which the agent has recorded none.
+
+    Apache Mesos or an earlier release has started such a task. The endless timeout was introduced later, so it cannot
+    apply.
+    """
     flag = facts.mesos.agent.flags.get("recovery_timeout", "") if facts.mesos.agent else ""
     seconds = seconds_of(flag)
     return USUAL_RECOVERY_SECONDS if seconds is None or seconds >= FOREVER_SECONDS else seconds
 
 
 def _without_marathon(cluster: Cluster, stopping: Sequence[Host], facts: Mapping[str, Facts]) -> Iterator[str]:
-    """Only a master that leads can give up on Marathon."""
+    """Yield a sentence that says when the master will give up on a stopped Marathon, and kill its tasks.
+
+    That happens only if all Marathons stop while a master can still lead.
+    """
     marathons = [facts[name].mesos.marathon for name in _names(stopping, Role.MARATHON) if name in facts]
     if not marathons or _left(cluster, stopping, Role.MARATHON) or not _has_master(cluster, stopping):
         return
@@ -92,17 +108,20 @@ def _failover_seconds(flag: str) -> float:
 
 
 def _can_schedule(cluster: Cluster, stopping: Sequence[Host]) -> bool:
+    """Whether tasks can still be started: a master can lead, and a Marathon stays if the cluster has any."""
     has_marathon = _left(cluster, stopping, Role.MARATHON) or not cluster.with_role(Role.MARATHON)
     return bool(has_marathon) and _has_master(cluster, stopping)
 
 
 def _has_master(cluster: Cluster, stopping: Sequence[Host]) -> bool:
+    """Whether a master can still lead: one stays, and so does a majority of the ZooKeeper servers."""
     servers = len(cluster.with_role(Role.ZOOKEEPER))
     has_quorum = not servers or _left(cluster, stopping, Role.ZOOKEEPER) >= majority(servers)
     return has_quorum and _left(cluster, stopping, Role.MASTER) > 0
 
 
 def _left(cluster: Cluster, stopping: Sequence[Host], role: Role) -> int:
+    """Return how many hosts with this role are not being stopped."""
     return len(cluster.with_role(role)) - len(_names(stopping, role))
 
 
