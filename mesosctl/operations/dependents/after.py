@@ -21,7 +21,7 @@ from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.dependents import listing
 from mesosctl.operations.dependents.listing import Listing
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus
-from mesosctl.shared.marathon_model.answers.serving import UrlState
+from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, PodAnswer
 from mesosctl.support.text import SHOWN, plural, some
 from mesosctl.tasks.mesos.service import AGENT
@@ -80,11 +80,15 @@ def _doomed_agents(context: ClusterReader, lost: Collection[str]) -> set[str]:
         names = {agent.flags.get("hostname", "") for agent in configured if agent}
         return names.union(*(host.aliases for host in hosts))
 
-    silent = [host for host in context.cluster.hosts if host.name in lost or host.name in context.unreachable]
+    unreachable = [host for host in context.cluster.hosts if host.name in lost or host.name in context.unreachable]
     stopped = [host for host in agents if host.name in facts and not listing.may_run(facts[host.name], AGENT)]
-    ending = (problem for problem in context.accepted.problems if problem.id in END_TASKS and not problem.apps)
-    listed = {name for problem in ending for name in problem.hosts}
-    return listed | hostnames([*silent, *stopped, *(host for host in context.cluster.hosts if host.name in listed)])
+    task_ending_refusals = (
+        problem for problem in context.accepted.problems if problem.id in END_TASKS and not problem.apps
+    )
+    refused_hosts = {name for problem in task_ending_refusals for name in problem.hosts}
+    return refused_hosts | hostnames(
+        [*unreachable, *stopped, *(host for host in context.cluster.hosts if host.name in refused_hosts)]
+    )
 
 
 def await_working(context: ClusterReader, expected: Mapping[str, AppState], *, without: Collection[str]) -> None:
@@ -97,7 +101,7 @@ def await_working(context: ClusterReader, expected: Mapping[str, AppState], *, w
     if not (hosts and expected):
         return
 
-    began, is_told = time.monotonic(), False
+    began, has_announced_wait = time.monotonic(), False
     pending = dict.fromkeys(expected, Shortfall("Marathon does not answer"))
     while True:
         if current := listing.ask(context, hosts):
@@ -113,8 +117,8 @@ def await_working(context: ClusterReader, expected: Mapping[str, AppState], *, w
             return
         if waited >= SETTLE_SECONDS:
             raise _failure(context, {id: shortfall for id, shortfall in pending.items() if shortfall.is_certain})
-        if waited >= QUIET_SECONDS and not is_told:
-            is_told = True
+        if waited >= QUIET_SECONDS and not has_announced_wait:
+            has_announced_wait = True
             context.events.warn(
                 "\n".join([f"Waiting up to {SETTLE_SECONDS:g} s for these to work again:", *_lines(pending)])
             )
@@ -149,16 +153,16 @@ def _shortfall(before: AppState, now: AppState) -> Shortfall | None:
     served = {(url.port_index, url.host_name) for url in before.urls if url.state == UrlState.SERVED}
     # An ingress host that did not serve a service port before need not do so now.
     unserved = {url.url for url in before.urls if url.state != UrlState.SERVED}
-    lacking = [
-        url
-        for url in now.urls
-        if (url.port_index, url.host_name) in served and url.url not in unserved and url.state != UrlState.SERVED
-    ]
-    if not lacking:
+    lost_urls: list[AppUrl] = []
+    for url in now.urls:
+        was_served = (url.port_index, url.host_name) in served and url.url not in unserved
+        if was_served and url.state != UrlState.SERVED:
+            lost_urls.append(url)
+    if not lost_urls:
         return None
 
     # Prefer a URL that is known not to be served to one whose state is unknown.
-    worst = min(lacking, key=lambda url: url.state == UrlState.UNKNOWN)
+    worst = min(lost_urls, key=lambda url: url.state == UrlState.UNKNOWN)
     return Shortfall(f"{worst.url or 'its port'}: {worst.message}", is_certain=worst.state != UrlState.UNKNOWN)
 
 

@@ -124,7 +124,7 @@ def withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]:
 
     Marathon is not asked, so some of these withdrawals may affect nobody.
     """
-    selected = [context.facts[host.name] for host in context.limit.hosts if host.name in context.facts]
+    selected_facts = [context.facts[host.name] for host in context.limit.hosts if host.name in context.facts]
     taken = [
         *_announced(impact.applies or context.cluster, impact),
         *_leaving_agents(context.cluster, impact),
@@ -134,12 +134,16 @@ def withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]:
     # Applying the inventory can take away more, but only in the stages that the operation runs.
     if cluster := impact.applies:
         if impact.includes(CONFIGURE):
-            taken += [*_secrets(cluster, selected), *_account(cluster, selected), *_former_agents(context, cluster)]
+            taken += [
+                *_secrets(cluster, selected_facts),
+                *_account(cluster, selected_facts),
+                *_former_agents(context, cluster),
+            ]
             taken += _relabelled_agents(context, cluster)
         if impact.includes(NAMES.stage):
-            taken += _names(cluster, selected)
+            taken += _names(cluster, selected_facts)
         if impact.includes(INGRESS.stage):
-            taken += _ingress(cluster, selected)
+            taken += _ingress(cluster, selected_facts)
 
     return taken
 
@@ -164,8 +168,8 @@ def _dependents(listing: Listing) -> Iterator[Dependent]:
 
 def _secrets(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
     """Yield a withdrawal if Marathon supports secrets now, and will not with this cluster's settings."""
-    has_them = any(facts.mesos.marathon and "secret_keys" in facts.mesos.marathon.flags for facts in hosts)
-    if has_them and "secret_keys" not in {**secret_keys.flags(cluster), **cluster.marathon.flags}:
+    has_secrets = any(facts.mesos.marathon and "secret_keys" in facts.mesos.marathon.flags for facts in hosts)
+    if has_secrets and "secret_keys" not in {**secret_keys.flags(cluster), **cluster.marathon.flags}:
         yield Withdrawal(
             id=LOST_SECRETS,
             what="secrets will be turned off, so these cannot start new tasks",
@@ -197,12 +201,12 @@ def _account(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
     present = {_Accounts.of(facts.mesos.marathon.flags) for facts in hosts if facts.mesos.marathon}
     if new.shared == "root" or not present - {new}:
         return
-    only_groups = all(accounts.shared == new.shared for accounts in present)
+    only_groups_change = all(accounts.shared == new.shared for accounts in present)
 
     def concerns(dependent: Dependent) -> bool:
         # The id of an app or a pod is a path. In the id of a job, dots separate the groups.
         is_in_group = "/" in dependent.id[1:] if dependent.id.startswith("/") else "." in dependent.id
-        return (is_in_group or not only_groups) and _writes_to_host_as_default_user(dependent.definition)
+        return (is_in_group or not only_groups_change) and _writes_to_host_as_default_user(dependent.definition)
 
     yield Withdrawal(
         id=LOST_OWNER,

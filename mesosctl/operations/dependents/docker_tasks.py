@@ -38,29 +38,28 @@ def restart_and_wait(
     agent = run.facts[host.name].mesos.agent
     hostnames = {*host.aliases, agent.flags.get("hostname") if agent else None}
     before = _docker_apps(listed)
-    ended = {
-        instance.task
-        for app in before.values()
-        for instance in app.instances
-        if instance.ready and instance.host in hostnames
-    }
+    killed_tasks: set[str] = set()
+    for app in before.values():
+        for instance in app.instances:
+            if instance.ready and instance.host in hostnames:
+                killed_tasks.add(instance.task)
 
     restart()
-    if not (ended and run.is_alive(host.name)):
+    if not (killed_tasks and run.is_alive(host.name)):
         return None
 
-    behind = _behind(before, before, ended)
+    recovering = _behind(before, before, killed_tasks)
 
     def have_recovered() -> bool:
         if current := listing.ask_in(run, marathons):
-            behind[:] = _behind(before, _docker_apps(current), ended)
-        return not behind
+            recovering[:] = _behind(before, _docker_apps(current), killed_tasks)
+        return not recovering
 
-    with run.waiting(host, f"new tasks of {some(behind, 'apps')}"):
+    with run.waiting(host, f"new tasks of {some(recovering, 'apps')}"):
         if wait_until(have_recovered, timeout=after.SETTLE_SECONDS, interval=after.POLL_SECONDS):
             return None
     return _failure(
-        f"{some(behind, 'apps')} did not recover within {after.SETTLE_SECONDS:g} s of the restart of Docker"
+        f"{some(recovering, 'apps')} did not recover within {after.SETTLE_SECONDS:g} s of the restart of Docker"
     )
 
 
@@ -69,18 +68,18 @@ def _docker_apps(listed: Listing) -> dict[str, AppState]:
     return states(ShownSpec(decoded(app, AppAnswer, "Marathon"), app) for app in apps)
 
 
-def _behind(before: Mapping[str, AppState], now: Mapping[str, AppState], ended: Collection[str]) -> list[str]:
+def _behind(before: Mapping[str, AppState], now: Mapping[str, AppState], killed_tasks: Collection[str]) -> list[str]:
     """Return the ids of the apps that have not replaced their killed tasks yet.
 
     Marathon may still list a killed task as running, so such a task never counts as ready.
     """
-    behind = []
+    recovering = []
     for id, app in before.items():
-        if id in now and any(instance.task in ended for instance in app.instances):
-            ready = sum(instance.ready and instance.task not in ended for instance in now[id].instances)
+        if id in now and any(instance.task in killed_tasks for instance in app.instances):
+            ready = sum(instance.ready and instance.task not in killed_tasks for instance in now[id].instances)
             if ready < min(app.ready_count, now[id].wanted):
-                behind.append(id)
-    return sorted(behind)
+                recovering.append(id)
+    return sorted(recovering)
 
 
 def _failure(message: str) -> HostFailure:

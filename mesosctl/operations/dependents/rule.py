@@ -40,18 +40,18 @@ class Dependents:
 
         Raises RefusedError for a loss that is not the purpose of the operation, unless the operator has accepted it.
         """
-        taken = before.withdrawals(self.context, self.impact)
-        if not taken:
+        withdrawn = before.withdrawals(self.context, self.impact)
+        if not withdrawn:
             return
 
-        is_certain = any(withdrawal.is_certain for withdrawal in taken)
+        is_certain = any(withdrawal.is_certain for withdrawal in withdrawn)
         self._ask(with_jobs=is_certain)
         if self._listing is None:
             if is_certain and listing.has_run(self.context):
                 self.losses = ["Marathon does not answer, so the apps and jobs that this concerns are unknown"]
             return
 
-        losses = before.losses(taken, self._listing)
+        losses = before.losses(withdrawn, self._listing)
         unannounced = (loss.refusal() for loss in losses if not loss.withdrawal.is_announced)
         refuse(unannounced, self.context.accepted)
         self._named = {dependent.id for loss in losses for dependent in loss.dependents}
@@ -82,7 +82,9 @@ class Dependents:
         inventory declares now, if the operation has rewritten the inventory.
         """
         context, earlier = self.context, self._listing
-        if not (self.impact.is_watched and earlier and (earlier.apps or earlier.pods)):
+        if not self.impact.is_watched:
+            return
+        if not earlier or not (earlier.apps or earlier.pods):
             return
 
         from mesosctl.operations.dependents import after  # a run without changes does not import Marathon's model

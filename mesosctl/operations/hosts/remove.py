@@ -194,13 +194,15 @@ def departure(
 
     # Try out the cleanup of the leaving host, and plan the move of its tasks.
     if not force:
-        alone = context.on(host).accepting("zookeeper-members")  # it will have left the ensemble by then
-        steps = reset.steps(alone.limit, data=True, keep_access=frozenset())
-        report = alone.dry_run_steps(steps, revert=True)
+        leaving_context = context.on(host).accepting("zookeeper-members")  # it will have left the ensemble by then
+        steps = reset.steps(leaving_context.limit, data=True, keep_access=frozenset())
+        report = leaving_context.dry_run_steps(steps, revert=True)
         raise_if_failed(report, f"if {host.name} is permanently lost, add --force")
-        plan = replace(plan, changes=[*plan.changes, PlannedRun(alone, steps, revert=True)], dry_runs=[report])
+        plan = replace(
+            plan, changes=[*plan.changes, PlannedRun(leaving_context, steps, revert=True)], dry_runs=[report]
+        )
         if host.has(Role.AGENT):
-            plan = _with_agent(plan, alone, successor)
+            plan = _with_agent(plan, leaving_context, successor)
 
     # Decide what happens to its persistent volumes.
     if force or delete_volumes:
@@ -210,8 +212,8 @@ def departure(
         plan = replace(plan, volumes=volumes, moves_volumes=True)
 
     # Find out what will change on the hosts that stay.
-    of_others = dry_run_of(after)
-    return replace(plan, upgrade=upgrade_of(after, of_others), dry_runs=[*plan.dry_runs, of_others])
+    remaining_dry_run = dry_run_of(after)
+    return replace(plan, upgrade=upgrade_of(after, remaining_dry_run), dry_runs=[*plan.dry_runs, remaining_dry_run])
 
 
 def dry_run_of(context: ClusterReader) -> Report:

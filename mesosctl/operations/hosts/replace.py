@@ -149,7 +149,7 @@ class Replace(Operation[Succession, Outcome]):
         text = self._removal.inventory or edit.read(cluster.path)
 
         if not cluster.has_host(self._new.name):
-            new, usual = self._new, Ssh()
+            new, default_ssh = self._new, Ssh()
             text = edit.with_successor(
                 cluster.path,
                 old.name,
@@ -158,8 +158,8 @@ class Replace(Operation[Succession, Outcome]):
                 keep=not force,
                 zookeeper_id=learned.next_zookeeper_id(cluster),
                 data=text,
-                user=None if new.user == usual.user else new.user,
-                port=None if new.port == usual.port else new.port,
+                user=None if new.user == default_ssh.user else new.user,
+                port=None if new.port == default_ssh.port else new.port,
             )
         # The operator or an interrupted run has added the new host already.
         elif force:
@@ -182,23 +182,23 @@ def _new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> Gi
         )
 
     # Several hosts can be behind one address that forwards an SSH port to each. The port then tells them apart.
-    ways_in = {host.name: destination(host) for host in cluster.hosts}
-    at_address = {name: ssh.port for name, (address, ssh) in ways_in.items() if address == target.address}
-    is_forwarded = target.port != Ssh().port and bool(at_address or is_loopback(target.address))
+    destinations = {host.name: destination(host) for host in cluster.hosts}
+    ports_at_address = {name: ssh.port for name, (address, ssh) in destinations.items() if address == target.address}
+    is_forwarded = target.port != Ssh().port and bool(ports_at_address or is_loopback(target.address))
     if is_forwarded and target.name == name_of(target.address):
         target = target._replace(name=forwarded_name(target.address, target.port))
 
     if is_forwarded:
-        same = {name for name, port in at_address.items() if port == target.port}
+        same_destination = {name for name, port in ports_at_address.items() if port == target.port}
     else:
-        same = {host.name for host in cluster.hosts if target.address in (host.entry, host.address)}
-    taken = same | ({target.name} & ways_in.keys())
+        same_destination = {host.name for host in cluster.hosts if target.address in (host.entry, host.address)}
+    conflicting = same_destination | ({target.name} & destinations.keys())
     was_added = (
-        taken == same == {target.name}
+        conflicting == same_destination == {target.name}
         and target.name != old
         and (was_swapped or remove.departure_marker(cluster, old).exists())
     )
-    if taken and not was_added:
+    if conflicting and not was_added:
         fix = f"specify a new host; to remove the old one without a replacement: mesosctl remove {old}"
         raise UsageError(f"{target.name} or its address is already in the inventory", fix=fix)
     return target
