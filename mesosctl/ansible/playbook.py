@@ -1,4 +1,9 @@
-"""The running playbook as one of its tasks sees it: the declared cluster, Ansible's hosts, and the ways to them."""
+"""Gives mesosctl's Ansible actions a view of the running playbook: the cluster, Ansible's hosts, and connections.
+
+The cluster is declared either in a mesosctl inventory file, or by Ansible's groups and the variable `mesosctl_cluster`.
+A host can have one name in Ansible and another in the cluster, and `Playbook` translates between the two. It also
+builds the `Gate`, which runs the safety checks once for all tasks.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +36,7 @@ from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, Host
 
 RUN_ID = f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)}"
-"""Names the playbook's run: Ansible loads this module before it starts a process for each host and task."""
+"""The id of this playbook run. All tasks have the same, because Ansible imports this module before it forks them."""
 UNDEFINED = (AnsibleUndefinedVariable, UndefinedError)
 
 
@@ -41,7 +46,11 @@ def run_memory() -> RunMemory:
 
 
 class Playbook:
-    """`inventory` is the path of mesosctl's, or "" for the settings in `task_vars`. Methods raise MesosctlError."""
+    """The running playbook, as seen from one task. Its methods raise MesosctlError.
+
+    `inventory` is the path of a mesosctl inventory, or "" if the cluster is declared by the variables in `task_vars`.
+    Warnings for the task's result accumulate in `warnings`.
+    """
 
     def __init__(self, action: ActionBase, task_vars: Mapping[str, Any], inventory: str) -> None:
         self._action = action
@@ -52,10 +61,14 @@ class Playbook:
 
     @cached_property
     def gate(self) -> Gate:
-        """Plays and roles may have different settings. Each declaration passes the gate once."""
+        """The gate that runs the safety checks for this task's cluster.
+
+        Plays and roles may declare the cluster differently. The checks run once for each distinct declaration.
+        """
         accepted = self._templar.template(self._task_vars.get(ACCEPT, []))
         ids = [str(name) for name in (accepted.split(",") if isinstance(accepted, str) else accepted) if name]
         writes = not internals.is_check_mode(self._action)
+
         return Gate(
             read=self.cluster,
             connect=self.transport,
@@ -71,7 +84,11 @@ class Playbook:
     # The declared cluster
 
     def cluster(self, *, outsider: str = "") -> Cluster:
-        """The cluster before any host is asked. An `outsider` is a host of Ansible that it gets without a role."""
+        """Return the cluster as it is declared, without contacting any host.
+
+        `outsider` is the name of an Ansible host in none of the cluster's groups, which is then added without a role.
+        It is ignored if the cluster comes from an inventory file.
+        """
         if self._inventory:
             return resolve_cluster(load_inventory(self._inventory))
 
@@ -83,49 +100,62 @@ class Playbook:
         return resolve_cluster(declaration.cluster)
 
     def is_member(self, name: str) -> bool:
-        """Whether the cluster is declared with this host of Ansible."""
+        """Return whether the host that Ansible knows by this name belongs to the declared cluster."""
         if self._inventory:
             return self.name_in_cluster(name) in self._listed
         return name in self._grouped
 
     def require_members(self) -> None:
-        """Without this, names that do not match would make a playbook succeed without doing anything."""
+        """Raise InventoryError if none of Ansible's hosts belongs to the cluster.
+
+        Otherwise, host or group names that do not match would let a playbook succeed without doing anything.
+        """
         if any(map(self.is_member, self._everyone)):
             return
+
         if self._inventory:
             fix = "use the same host names, or set mesosctl_host.name for each"
             raise InventoryError("Ansible's inventory has none of these hosts", where=str(self._inventory), fix=fix)
+
         fix = f"put hosts into the groups {', '.join(self.groups)}, or name your own groups in {variables.GROUPS}"
         raise InventoryError("the cluster has no hosts", fix=fix)
 
     def name_in_cluster(self, name: str) -> str:
-        with suppress(*UNDEFINED):  # it may need facts that only the cluster's hosts are asked for
+        """Return the name in the cluster of the host that Ansible knows by this name."""
+        # The variable may depend on Ansible's facts, which are gathered only for the cluster's hosts.
+        with suppress(*UNDEFINED):
             return variables.host_name(name, self._hostvars[name])
         return name
 
     @cached_property
     def groups(self) -> Mapping[str, Sequence[str]]:
-        """The hosts in the cluster's groups, under the usual names of the groups."""
+        """The hosts of each of the cluster's groups, keyed by the group's standard name even if the user has renamed
+        it.
+        """
         renamed = self._templar.template(self._task_vars.get(variables.GROUPS, {}))
         return variables.cluster_groups(self._task_vars["groups"], renamed)
 
     @cached_property
     def _grouped(self) -> Sequence[str]:
+        """Ansible's names of all hosts in the cluster's groups."""
         return list(dict.fromkeys(name for names in self.groups.values() for name in names))
 
     @cached_property
     def _listed(self) -> frozenset[str]:
+        """The names of the hosts in the mesosctl inventory."""
         return self._memory.once("hosts", lambda: frozenset(host.name for host in self.cluster().hosts))
 
     @cached_property
     def _memory(self) -> RunMemory:
+        """The part of the run's memory that is shared by the tasks with the same declaration of the cluster."""
         if not self._inventory:
             document = variables.document_of(self._settings, self.groups, self._hostvars, self._login_options)
             declaration = json.dumps([str(self._folder), document]).encode()
         elif self._inventory.is_file():
             declaration = os.fsencode(self._inventory.absolute()) + self._inventory.read_bytes()
         else:
-            declaration = os.fsencode(self._inventory)  # loading it says what is wrong
+            # The file is missing, which is reported when it is loaded.
+            declaration = os.fsencode(self._inventory)
         return run_memory().within(hashlib.sha256(declaration).hexdigest())
 
     @property
@@ -146,7 +176,9 @@ class Playbook:
         return self.settings()
 
     def settings(self) -> object:
-        """The value of `mesosctl_cluster`. If it or a host's variables need Ansible's facts, those are gathered."""
+        """Return the value of `mesosctl_cluster`. If it or a host's variables need Ansible's facts, gather them
+        first.
+        """
         with suppress(*UNDEFINED):
             return self._defined_settings()
 
@@ -157,14 +189,20 @@ class Playbook:
         return self._defined_settings()
 
     def _defined_settings(self) -> object:
-        """Ansible fills in a variable only when it is read, so all of them are read here."""
+        """Evaluate `mesosctl_cluster` and return it. Raises an error of `UNDEFINED` if a variable is missing.
+
+        Ansible evaluates a variable only when it is read. So every host's `mesosctl_host` is read here too, to find out
+        now whether it needs facts.
+        """
         settings = self._templar.template(self._task_vars.get(variables.SETTINGS, {}))
         for name in self._grouped:
             self._templar.template(self._hostvars[name].get(variables.HOST))
         return settings
 
     def _gather_facts(self) -> dict[str, Any]:
-        """Ansible's facts by host. Those that do not answer have none."""
+        """Gather Ansible's facts from the cluster's hosts in parallel, and return them by name for those that
+        answer.
+        """
 
         def gather(action: ActionBase, host_variables: Mapping[str, Any]) -> Any:
             with suppress(AnsibleError):
@@ -182,6 +220,8 @@ class Playbook:
     # Ansible's hosts
 
     def transport(self, cluster: Cluster) -> AnsibleTransport:
+        """Return a transport that reaches the cluster's hosts over Ansible's connections."""
+
         def action_on(host: Host) -> ActionBase | None:
             name = self.ansible_name(cluster, host)
             return internals.copy_action_for_host(self._action, self.variables_of(name)) if name else None
@@ -189,23 +229,30 @@ class Playbook:
         return AnsibleTransport(action_on)
 
     def ansible_name(self, cluster: Cluster, host: Host) -> str | None:
-        """Ansible's name for a present or former member; None if its inventory lacks the host."""
+        """Return Ansible's name for a present or former member of the cluster, or None if its inventory lacks the
+        host.
+        """
         is_present = cluster.has_host(host.name) and cluster.host(host.name).entry == host.entry
         if is_present:
             return self._members.get(host.name)
         return self._outsiders.get(host.entry) or self._outsiders.get(host.name)
 
     def variables_of(self, name: str) -> Mapping[str, Any]:
-        """The variables that this task would have on a host. Unlike `hostvars`, they include those of the play."""
+        """Return the variables that this task would have on a host. Unlike `hostvars`, they include those of the
+        play.
+        """
         return internals.get_task_variables(self._action, name)
 
     @cached_property
     def _members(self) -> Mapping[str, str]:
+        """Ansible's name for each member, by its name in the cluster."""
         return {self.name_in_cluster(name): name for name in self._everyone if self.is_member(name)}
 
     @cached_property
     def _outsiders(self) -> Mapping[str, str]:
-        """The hosts outside the cluster, by the names and addresses under which the record may know them."""
+        """Ansible's name for each host outside the cluster, by each name and address that it may have had as a
+        member.
+        """
         found = {}
         for name in set(self._everyone) - set(self._members.values()):
             found[self.name_in_cluster(name)] = name

@@ -1,4 +1,9 @@
-"""Rewrites the document of Ansible's variables so that it can be kept as a file: without secrets, in any folder."""
+"""Prepares an inventory that was built from Ansible's variables for being saved as a file.
+
+The *document* is a mesosctl inventory as nested dicts. In it, Ansible has already filled in passwords, and relative
+paths start at the folder of Ansible's inventory. These functions replace each secret with a reference such as
+`env:MESOSCTL_PROXY_PASSWORD`, and adjust the paths to the file's folder. `variables.as_inventory` calls them.
+"""
 
 from __future__ import annotations
 
@@ -16,11 +21,11 @@ from mesosctl.settings.references import resolve
 
 Document = dict[str, Any]
 PASSWORDS = {"password": "password", "sudo_password": "become_pass"}
-"""Ansible's options by the keys of `ssh`."""
+"""For each password key of a host's `ssh` section, the option of Ansible that it corresponds to."""
 
 
 def refer_to_secrets(document: Document, paths: Iterable[KeyPath], proxy: Proxy) -> None:
-    """Replace the secrets at these paths with references to variables of the environment."""
+    """Replace the secrets at these paths of the document with references to environment variables, in place."""
     for path in paths:
         is_in_address = path[0] == "proxy" and path[-1] != "password"
         if is_in_address:
@@ -35,7 +40,10 @@ def refer_to_secrets(document: Document, paths: Iterable[KeyPath], proxy: Proxy)
 
 
 def add_logins(document: Document, logins: Mapping[str, Login]) -> None:
-    """Give each host the key file of Ansible's login, and references for its passwords. Equal passwords share one."""
+    """Add the key files and passwords of Ansible's logins to the hosts' `ssh` sections, where those lack them.
+
+    A password becomes a reference to an environment variable. Hosts with the same password share one variable.
+    """
     shared = document.get("ssh") or {}
     for name, login in logins.items():
         ssh = document["hosts"][name]["ssh"]
@@ -57,7 +65,10 @@ def add_logins(document: Document, logins: Mapping[str, Login]) -> None:
 
 
 def moved(value: Any, files: Collection[Path], source: Path, target: Path) -> Any:
-    """A document of the folder `source`, with the relative paths of its `files` starting at `target`."""
+    """Return a copy of a document, with its relative paths rewritten to start at `target` instead of `source`.
+
+    A string counts as a path only if it refers to one of `files`.
+    """
     if isinstance(value, dict):
         return {key: moved(item, files, source, target) for key, item in value.items()}
     if isinstance(value, list):
@@ -67,7 +78,7 @@ def moved(value: Any, files: Collection[Path], source: Path, target: Path) -> An
 
     path = value.removeprefix("file:")
     is_relative = resolve(path, source) != resolve(path, target)
-    # With `{host}`, a path stands for a file of each host.
+    # A path with `{host}` stands for one file for each host.
     pattern = re.escape(str(resolve(path, source))).replace(re.escape("{host}"), ".+")
     if is_relative and any(re.fullmatch(pattern, str(file)) for file in files):
         return value.removesuffix(path) + os.path.relpath(resolve(path, source), target)
@@ -75,12 +86,12 @@ def moved(value: Any, files: Collection[Path], source: Path, target: Path) -> An
 
 
 def variables_in(text: str) -> list[str]:
-    """The variables of the environment that were chosen for the secrets of an exported inventory."""
+    """Return the names of the environment variables that the secrets in an exported inventory's text refer to."""
     return sorted(set(re.findall(r"\benv:(MESOSCTL_\w+)", text)))
 
 
 def _with_separate_login(declared: str | Document, proxy: Proxy) -> Document:
-    """The section `proxy` without a login in its addresses."""
+    """Return the `proxy` section with the credentials moved out of its URLs, into `username` and `password`."""
     section = dict.fromkeys(("http", "https"), declared) if isinstance(declared, str) else dict(declared)
     for scheme in ("http", "https", "ftp"):
         for word in section.keys() & {scheme, *PROXY.keys[scheme].synonyms}:
@@ -89,10 +100,11 @@ def _with_separate_login(declared: str | Document, proxy: Proxy) -> Document:
 
 
 def _steps(key: str) -> list[str | int]:
-    """`webhooks[0]` is two steps of a path."""
+    """Split a key into the steps of a path: `webhooks[0]` becomes `["webhooks", 0]`."""
     item = re.fullmatch(r"(.+)\[(\d+)\]", key)
     return [item[1], int(item[2])] if item else [key]
 
 
 def _reference(path: KeyPath) -> str:
+    """Return the reference to the environment variable that is named after a key's path."""
     return f"env:MESOSCTL_{re.sub('[^A-Z0-9]', '_', '_'.join(path).upper().removesuffix(']'))}"

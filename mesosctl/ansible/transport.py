@@ -1,7 +1,7 @@
-"""mesosctl's `Transport` over Ansible's connections, so that one task can ask all hosts of the cluster.
+"""Implements mesosctl's `Transport` over Ansible's connections, so that one task can query all hosts of the cluster.
 
-A task has a connection only to its own host. `delegate_to` in a loop would visit the others one at a time, and could
-not run the programs that depend on earlier answers.
+The safety checks need the facts of every host, but an Ansible task has a connection only to its own. A loop with
+`delegate_to` would visit the others one at a time, and could not run programs that depend on earlier answers.
 """
 
 from __future__ import annotations
@@ -23,17 +23,26 @@ from mesosctl.transport import Completed, Connection, TransportError
 
 
 class AnsibleTransport:
-    """Its connections can only run programs. `action_on` raises AnsibleError, and gives None for an unknown host."""
+    """Opens connections to the cluster's hosts through Ansible. They can only run shell programs.
+
+    `action_on` returns a copy of the task's action that is connected to a host, or None if Ansible does not know the
+    host. It may raise AnsibleError.
+    """
 
     def __init__(self, action_on: Callable[[Host], ActionBase | None]) -> None:
         self._action_on = action_on
         self._task_context = contextvars.copy_context()
-        """Ansible keeps the present task in context variables, which new threads lack."""
+        """The context for other threads. Ansible keeps the current task in context variables, which new threads
+        lack.
+        """
         self._one_at_a_time = threading.Lock()
-        """Ansible's templates and plugin loaders are not made for threads."""
+        """Held while a connection is set up, because Ansible's templates and plugin loaders are not thread-safe."""
         self._opened: list[_Connection] = []
 
     def connect(self, host: Host) -> Connection:
+        """Return a connection to a host. Raises TransportError if Ansible lacks the host, or its settings are
+        invalid.
+        """
         with self._one_at_a_time:
             context = self._task_context.copy()
             try:
@@ -43,13 +52,14 @@ class AnsibleTransport:
                 raise TransportError("ssh-config", error.what, host=host.name, fix=error.fix) from None
             except AnsibleError as error:
                 raise TransportError("ssh-config", error.message, host=host.name) from None
+
             if action is None:
                 raise TransportError("unresolvable", "Ansible's inventory has no such host", host=host.name)
             self._opened.append(connection := _Connection(host.name, action, context))
         return cast(Connection, connection)
 
     def interrupt(self) -> None:
-        """Ansible ends the whole process."""
+        """Do nothing, because Ansible terminates the whole process on Ctrl-C."""
 
     def close(self) -> None:
         while self._opened:
@@ -61,6 +71,11 @@ class _Connection:
         self._host, self._action, self._context = host, action, context
 
     def run(self, program: str, on_line: Callable[[str], None], *, timeout: float) -> Completed:
+        """Run a shell program as root, and pass each line of its output to `on_line`. `timeout` is ignored.
+
+        All failures are raised as TransportError. The returned status is always 0, because a program reports its own
+        failures in its output.
+        """
         try:
             self._context.run(BorrowedConnection(self._action).execute, program, on_line)
         except AnsibleConnectionFailure as error:

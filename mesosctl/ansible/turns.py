@@ -1,12 +1,15 @@
-"""The Ansible action `mesosctl_turns`: in which order the hosts of a play restart a service.
+"""The Ansible action `mesosctl_turns`, which decides in which order the hosts of a play restart a service.
 
     - mesosctl_turns:
-        stage: zookeeper              # of bootstrap
+        stage: zookeeper              # the stage of `mesosctl bootstrap` that has the service
         inventory: inventory.yaml     # as for mesosctl_chapters
       run_once: true
 
-It decides as `mesosctl bootstrap` does (`mesosctl.engine.rolling`), from the state of the hosts that
-`mesosctl_chapters` has noted with `look: true`. It asks the members of a quorum that are not in the play itself.
+The result is a list of *turns*: groups of hosts that restart at the same time. The rules are those of
+`mesosctl bootstrap` (`mesosctl.engine.rolling`), so a quorum is kept and the leader goes last.
+
+The input is a *look* for each host: the state of its service, which an earlier task has stored by running
+`mesosctl_chapters` with `look: true`. This action itself queries the members of a quorum that are not in the play.
 """
 
 from __future__ import annotations
@@ -27,15 +30,16 @@ from mesosctl.resources.types import Service
 from mesosctl.tasks.status import majority
 
 Look = Mapping[str, Any]
-"""A `host`, the state of its service as a `member`, and whether it has something to change (`pending`)."""
+"""A host's state: its name (`host`), the state of its service (`member`), and whether it has changes (`pending`)."""
 Turn = dict[str, Any]
-"""`hosts` that go at the same time, and whether they `wait` until their service is ready."""
+"""The `hosts` that restart at the same time, and whether to `wait` until their service is ready."""
 
 
 class ActionModule(internals.ConnectionlessAction):
     """The action plugin, under the name that Ansible expects."""
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Collect the looks of the play's hosts, and return their order in the result's key `turns`."""
         result: dict[str, Any] = super().run(tmp, task_vars)
         task_vars = task_vars or {}
         _, arguments = self.validate_argument_spec(
@@ -61,7 +65,11 @@ class ActionModule(internals.ConnectionlessAction):
 
 
 def _other_members(playbook: Playbook, stage: tasks.Stage, looks: Sequence[Look]) -> tuple[list[str], list[Look]]:
-    """The names of all hosts whose service votes or elects a leader, and looks at those that have none yet."""
+    """Return the names of all hosts of a stage's clustered service, and a new look at each that has none in `looks`.
+
+    Both lists are empty if the service neither has a quorum nor elects a leader. A host that does not answer gets no
+    look.
+    """
     role = stage.quorum_role or stage.rolling_role
     if role is None:
         return [], []
@@ -87,21 +95,24 @@ def _other_members(playbook: Playbook, stage: tasks.Stage, looks: Sequence[Look]
 def turns(
     looks: Sequence[Look], stage: str, group: Sequence[str] = (), outside: Sequence[Look] = (), *, check: bool = False
 ) -> list[Turn]:
-    """The turns of those hosts that were looked at and have something to change.
+    """Return the order in which to restart the hosts in `looks` that have something to change.
 
-    `stage` names the stage of bootstrap, `group` all members of the service, `outside` has looks at those that are not
-    in the play. Raises RefusedError for a restart that would do harm now. With `check` nothing is restarted, so
-    all go at once.
+    `stage` is the name of a stage of `bootstrap`. `group` lists all hosts of the service, and `outside` has the looks
+    of those that are not in the play. In check mode (`check`) nothing is really restarted, so all hosts go in one turn.
+
+    Raises RefusedError if a restart would do harm now.
     """
     members = _members([look for look in looks if look.get("pending", True)])
     if not members:
         return []
     if check:
         return [{"hosts": list(members), "wait": True}]
+
     order = tasks.stage(stage)
     if order.quorum_role or order.rolling_role:
         everyone = dict.fromkeys(group, rolling.RollingMember("", restarts=False)) | _members([*outside, *looks])
         return _one_at_a_time(members, everyone, quorum=order.quorum_role is not None)
+
     for name, member in members.items():
         if member.obstacle:
             raise _refusal(name, rolling.left_alone(member.obstacle))
@@ -110,22 +121,33 @@ def turns(
             "Docker was not restarted: that ends tasks on several agents, and the roles cannot wait for their apps",
             fix="run `mesosctl bootstrap`, or the playbook with --limit for one agent at a time",
         )
+
     return [{"hosts": list(names), "wait": True} for names in rolling.turns(members)]
 
 
 def _one_at_a_time(
     mine: Mapping[str, rolling.RollingMember], everyone: dict[str, rolling.RollingMember], *, quorum: bool
 ) -> list[Turn]:
+    """Return the turns for a service that has a quorum or elects a leader.
+
+    `in_play` are the hosts to schedule, and `everyone` all hosts of the service. The first turn has those that cannot
+    disturb it: hosts that do not serve or need no restart, or all if there is no quorum to lose. The others follow one
+    by one, the leader last. Raises RefusedError if a restart would break the quorum.
+    """
     needed = majority(len(everyone)) if quorum else 0
     names, one_by_one = rolling.order(everyone, needed)
     together = [name for name in names if name in mine]
+
+    # Plan the later turns as if the hosts of the first turn were already serving.
     everyone = everyone | {name: rolling.RollingMember("follower", restarts=False) for name in together}
+
     planned: list[Turn] = []
     if quorum and len(together) > 1:
-        # Each is ready only once others are: all of them start before one is waited for.
+        # Each member becomes ready only once others are up, so start all of them before waiting for any.
         planned.append({"hosts": together, "wait": False})
     if together:
         planned.append({"hosts": together, "wait": sum(bool(member.mode) for member in everyone.values()) >= needed})
+
     for name in one_by_one:
         if name not in mine:
             continue

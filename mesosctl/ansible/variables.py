@@ -1,11 +1,14 @@
-"""The cluster that variables of Ansible declare, instead of an inventory of mesosctl.
+"""Builds a cluster's declaration from Ansible's groups and variables, for users who have no mesosctl inventory.
 
     mesosctl_cluster:                    # the keys of an inventory other than hosts
       proxy: {http: "http://proxy:3128", password: "{{ vault_proxy_password }}"}
     mesosctl_host: {zookeeper_id: 1}     # the keys of a host other than its address and roles
 
-The hosts come from the groups that are named like the roles, or as `mesosctl_groups` says. Each problem names the
-variable that it is in.
+A host gets its roles from Ansible's groups. These are named like the roles, unless `mesosctl_groups` renames them.
+
+The variables are assembled into a *document*, the content that an inventory file would have. It is dumped as YAML and
+read by mesosctl's ordinary inventory loader. The loader reports a problem by line and column, and this module
+translates that position back into the Ansible variable to correct.
 """
 
 from __future__ import annotations
@@ -37,18 +40,18 @@ SETTINGS = "mesosctl_cluster"
 HOST = "mesosctl_host"
 GROUPS = "mesosctl_groups"
 NAME = "mesos"
-"""The name of a cluster that has none."""
+"""The cluster's name if `mesosctl_cluster` does not set one."""
 _GROUPED = tuple(component for component in COMPONENTS if component.role in GIVEN_ROLES)
 _HOST_KEYS = ("hosts", *(name for key in spec_lists.KEYS for name in (key.name, *key.synonyms)))
 
 Variables = Mapping[str, Any]
 Places = list[tuple[nodes.Mark, KeyPath]]
-"""The paths of keys and values, in the order of the text."""
+"""The position in a YAML text of each key and value, with its path, in the order of the text."""
 
 
 @dataclass(frozen=True, slots=True)
 class Declared:
-    """A cluster, and warnings about its variables."""
+    """A cluster that was read from Ansible's variables, and the warnings about them."""
 
     cluster: DeclaredCluster
     warnings: tuple[str, ...]
@@ -56,22 +59,23 @@ class Declared:
 
 @dataclass(frozen=True, slots=True)
 class Exported:
-    """The text of an inventory, and what keeps mesosctl from logging in with it."""
+    """The text of an exported inventory, and warnings about hosts that mesosctl cannot log in to with it."""
 
     text: str
     warnings: tuple[str, ...]
 
 
 def host_name(inventory_name: str, variables: Variables) -> str:
-    """The name in the cluster of one of Ansible's hosts: `mesosctl_host.name`, or the same."""
+    """Return a host's name in the cluster: `mesosctl_host.name` if that is set, and otherwise its name in Ansible."""
     own = variables.get(HOST)
     return str(_plain(own["name"] if isinstance(own, Mapping) and own.get("name") else inventory_name))
 
 
 def cluster_groups(groups: Mapping[str, Sequence[str]], renamed: object) -> dict[str, list[str]]:
-    """The hosts of the cluster's groups, under the usual names of those. `renamed` is the value of `mesosctl_groups`.
+    """Return the hosts of each of the cluster's groups, keyed by the group's standard name.
 
-    Raises InventoryError: a mistyped name would take a role from all its hosts.
+    `groups` is Ansible's variable of that name, and `renamed` is the value of `mesosctl_groups`. Raises InventoryError
+    for an unknown group, because a mistyped name would take a role away from all its hosts.
     """
     if not isinstance(renamed, Mapping):
         raise InventoryError("this is not a mapping", where=GROUPS, fix=f"{GROUPS}: {{zookeeper: mesos_zookeeper}}")
@@ -96,19 +100,23 @@ def declared(
     *,
     configured: Mapping[str, str] = NOTHING,
 ) -> Declared:
-    """The cluster of `mesosctl_cluster`, seen from a host.
+    """Read and validate the cluster that `settings`, the value of `mesosctl_cluster`, and Ansible's groups declare.
 
-    `groups` and `variables` are Ansible's `groups` and `hostvars`. The host belongs to the cluster even if it is in
-    none of the groups: then it has no role. Relative paths start at `folder`. For `configured` see `Login`. Raises
-    InventoryError with all problems.
+    `groups` and `variables` are Ansible's `groups` and `hostvars`. `host` is included even if it is in none of the
+    groups, and then has no role. Relative paths start at `folder`. `configured` has the SSH options that no variable
+    sets (see `Login`).
+
+    Raises InventoryError with all problems.
     """
     document = document_of(settings, groups, variables, configured)
     members = {name for component in _GROUPED for name in groups.get(component.group, ())}
     alone = {} if host in members else {host_name(host, variables[host]): address(host, variables[host])}
+
     loaded, places = _read(document, folder, alone)
     if loaded.cluster is None:
         raise _invalid(loaded, places)
-    # a secret comes from Ansible's vault, and is in plain text only here
+
+    # Do not warn about secrets in plain text. They come from Ansible Vault, and are decrypted only in this document.
     warnings = tuple(_described(warning, places) for warning in loaded.warnings if warning.message != PLAIN_TEXT)
     return Declared(loaded.cluster, warnings)
 
@@ -122,10 +130,12 @@ def as_inventory(
     target: Path,
     configured: Mapping[str, str] = NOTHING,
 ) -> Exported:
-    """The same cluster as an inventory of mesosctl in the folder `target`, for its other commands.
+    """Return the text of a mesosctl inventory for the cluster, to be saved in the folder `target`.
 
-    Secrets become references to variables of the environment, `MESOSCTL_` and the path of the key. Raises
-    InventoryError: the secrets of invalid settings cannot be told from other values.
+    The other arguments are those of `read_declaration`. Each secret becomes a reference to an environment variable,
+    whose name is `MESOSCTL_` and the path of the key.
+
+    Raises InventoryError if the settings are invalid, because their secrets could then not be told from other values.
     """
     document = document_of(settings, groups, variables, configured)
     loaded, places = _read(document, folder, {}, require_secrets=False)
@@ -143,6 +153,7 @@ def as_inventory(
 
 
 def _obstacles(document: dict[str, Any], logins: Mapping[str, Login]) -> tuple[str, ...]:
+    """Return a warning for each reason why mesosctl could not log in with this document, with the hosts concerned."""
     hosts_by_obstacle: dict[str, list[str]] = {}
     for name, login in logins.items():
         if obstacle := login.obstacle((document.get("ssh") or {}) | document["hosts"][name]["ssh"]):
@@ -161,7 +172,11 @@ def document_of(
     variables: Mapping[str, Variables],
     configured: Mapping[str, str],
 ) -> dict[str, Any]:
-    """The document that an inventory file would contain. Raises InventoryError."""
+    """Assemble the content of an inventory from `mesosctl_cluster`, Ansible's groups and the hosts' variables.
+
+    Raises InventoryError if the variables have the wrong shape, if they list hosts or roles themselves, or if two hosts
+    have the same name. The values are validated later, when the document is read.
+    """
     if not isinstance(settings, Mapping):
         raise InventoryError("this is not a mapping", where=SETTINGS, fix=f"{SETTINGS}: {{proxy: …, zookeeper: …}}")
     for key in _HOST_KEYS:
@@ -169,10 +184,12 @@ def document_of(
             raise InventoryError(
                 "the hosts come from Ansible's groups", where=f"{SETTINGS}.{key}", fix=f"remove it; {_groups()}"
             )
+
     roles: dict[str, list[str]] = {}
     for component in _GROUPED:
         for name in groups.get(component.group, ()):
             roles.setdefault(name, []).append(str(component.role))
+
     hosts: dict[str, dict[str, Any]] = {}
     for name in roles:
         own = host_name(name, variables[name])
@@ -181,6 +198,7 @@ def document_of(
                 f"{own} is already the name of another host", where=f"{HOST}.name of {name}", fix="give it another name"
             )
         hosts[own] = _host(name, variables[name], roles[name], configured, settings.get("ssh"))
+
     document: dict[str, Any] = _plain({"name": NAME, **settings, "hosts": hosts})
     return document
 
@@ -192,7 +210,10 @@ def _text(document: dict[str, Any]) -> str:
 def _read(
     document: dict[str, Any], folder: Path, alone: Mapping[str, str], *, require_secrets: bool = True
 ) -> tuple[Loaded, Places]:
-    """Read a document as mesosctl reads an inventory, and locate its values in the text."""
+    """Load a document as if it were an inventory file. Return the result, and the position of each key in its text.
+
+    `alone` has the address, by name, of each host that is to be added without a role.
+    """
     text = _text(document)
     return read_bytes(text.encode(), folder / SETTINGS, alone=alone, require_secrets=require_secrets), _places(text)
 
@@ -200,6 +221,7 @@ def _read(
 def _host(
     name: str, variables: Variables, roles: Sequence[str], configured: Mapping[str, str], shared_ssh: object
 ) -> dict[str, Any]:
+    """Return a host's entry in the document: its address, its roles, its `mesosctl_host` and its SSH settings."""
     own = variables.get(HOST) or {}
     if not isinstance(own, Mapping):
         raise InventoryError("this is not a mapping", where=f"{HOST} of {name}", fix=f"{HOST}: {{zookeeper_id: 1}}")
@@ -210,7 +232,8 @@ def _host(
     host = {"address": address(name, variables), "roles": list(roles), **given}
 
     own_ssh = given.get("ssh") or {}
-    if isinstance(own_ssh, Mapping):  # otherwise reading the document reports it
+    # Any other type is reported when the document is loaded.
+    if isinstance(own_ssh, Mapping):
         login = Login(name, variables, configured)
         route = login.route(str(host["address"]), shared_ssh if isinstance(shared_ssh, Mapping) else {})
         host["ssh"] = {**route, "sudo": own_ssh.get("user", route["user"]) != "root", **own_ssh}
@@ -218,7 +241,7 @@ def _host(
 
 
 def address(name: str, variables: Variables) -> str:
-    """The address at which Ansible reaches a host."""
+    """Return the address at which Ansible reaches a host."""
     return str(_plain(variables.get("ansible_host") or name))
 
 
@@ -227,7 +250,7 @@ def _groups() -> str:
 
 
 def _plain(value: Any) -> Any:
-    """A value without Ansible's own types, which stand for templates, origins and encrypted texts."""
+    """Return a value as plain JSON data, without Ansible's types for templates, origins and encrypted strings."""
     if isinstance(value, Mapping):
         return {str(_plain(key)): _plain(item) for key, item in value.items()}
     if isinstance(value, list | tuple):
@@ -236,7 +259,7 @@ def _plain(value: Any) -> Any:
 
 
 def _places(text: str) -> Places:
-    """The path of every key and value, by place."""
+    """Return the position and the path of every key and value in a YAML text, sorted by position."""
     root = parse_yaml(text, lambda mark, message: None)
     return sorted(_walk(root, ())) if root else []
 
@@ -253,15 +276,16 @@ def _walk(node: nodes.Node, path: KeyPath) -> Iterator[tuple[nodes.Mark, KeyPath
 
 
 def _path(problem: InventoryProblem, places: Places) -> KeyPath:
-    """The path of the value that a problem is about."""
+    """Return the path of the key or value at a problem's position."""
     mark = nodes.Mark(problem.line, problem.column)
     return next((path for place, path in reversed(places) if place <= mark), ())
 
 
 def _described(problem: InventoryProblem, places: Places) -> str:
-    """A problem with its variable in front."""
+    """Return the message for a problem of the document, in terms of the Ansible variable that has to be corrected."""
     path = _path(problem, places)
-    # A problem points at the host itself if its name is wrong, or if it lacks an id, which then has no place.
+    # A problem points at the host itself in two cases: its name is wrong, or its ZooKeeper id is missing, and so has no
+    # position of its own.
     is_about_host = path[:1] == ("hosts",) and len(path) == 2
     lacks_id = is_about_host and "zookeeper_id, " in problem.message
     if lacks_id:
@@ -281,11 +305,12 @@ def _described(problem: InventoryProblem, places: Places) -> str:
 
 
 def _variable(path: KeyPath) -> str:
-    """The variable that a path of the document comes from."""
+    """Return the name, for messages, of the Ansible variable that a path of the document comes from."""
     if path[:1] != ("hosts",):
         return ".".join((SETTINGS, *path))
     if len(path) < 3:
         return f"{HOST}.name of {path[1]}" if len(path) == 2 else "Ansible's groups"
+
     taken = {("address",): "ansible_host", ("ssh", "port"): "ansible_port", ("ssh", "user"): "ansible_user"}
     if path[2] == "roles":
         return f"the groups of {path[1]}"

@@ -1,4 +1,7 @@
-"""The newest tested release of ansible-core, and the error for a release whose internals have changed."""
+"""Has the newest tested release of ansible-core, and the error for a release that mesosctl cannot work with.
+
+mesosctl's action plugins use some private parts of Ansible (`internals.py`), which any release may change.
+"""
 
 from __future__ import annotations
 
