@@ -210,12 +210,12 @@ class Playbook:
             return None
 
         with ThreadPoolExecutor(int(self._task_vars["ansible_forks"])) as pool:
-            gathering = {}
+            futures = {}
             for name in self._grouped:
                 host_variables = self.variables_of(name)
                 action = internals.copy_action_for_host(self._action, host_variables)
-                gathering[name] = pool.submit(copy_context().run, gather, action, host_variables)
-        return {name: facts for name, future in gathering.items() if (facts := future.result())}
+                futures[name] = pool.submit(copy_context().run, gather, action, host_variables)
+        return {name: facts for name, future in futures.items() if (facts := future.result())}
 
     # Ansible's hosts
 
@@ -253,12 +253,12 @@ class Playbook:
         """Ansible's name for each host outside the cluster, by each name and address that it may have had as a
         member.
         """
-        found = {}
+        ansible_names = {}
         for name in set(self._everyone) - set(self._members.values()):
-            found[self.name_in_cluster(name)] = name
+            ansible_names[self.name_in_cluster(name)] = name
             with suppress(*UNDEFINED):
-                found[variables.address(name, self._hostvars[name])] = name
-        return found
+                ansible_names[variables.address(name, self._hostvars[name])] = name
+        return ansible_names
 
     @cached_property
     def _selected(self) -> frozenset[str]:
@@ -271,5 +271,5 @@ class Playbook:
 
     @property
     def _hostvars(self) -> Mapping[str, Mapping[str, Any]]:
-        found: Mapping[str, Mapping[str, Any]] = self._task_vars["hostvars"]
-        return found
+        hostvars: Mapping[str, Mapping[str, Any]] = self._task_vars["hostvars"]
+        return hostvars

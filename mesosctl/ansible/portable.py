@@ -94,8 +94,8 @@ def _with_separate_login(declared: str | Document, proxy: Proxy) -> Document:
     """Return the `proxy` section with the credentials moved out of its URLs, into `username` and `password`."""
     section = dict.fromkeys(("http", "https"), declared) if isinstance(declared, str) else dict(declared)
     for scheme in ("http", "https", "ftp"):
-        for word in section.keys() & {scheme, *PROXY.keys[scheme].synonyms}:
-            section[word] = section[word] and re.sub(r"^(\w+://)?.*@", r"\1", section[word])
+        for key in section.keys() & {scheme, *PROXY.keys[scheme].synonyms}:
+            section[key] = section[key] and re.sub(r"^(\w+://)?.*@", r"\1", section[key])
     return section | {"username": proxy.username, "password": _reference(("proxy", "password"))}
 
 

@@ -52,15 +52,15 @@ class ActionModule(internals.ConnectionlessAction):
 
         with as_task_failure():
             # A handler runs only on the hosts that were notified, so the others have no look.
-            noted = (run_memory().take(f"look at {name}") for name in task_vars["ansible_play_batch"])
-            looks = [look for look in noted if look]
+            stored_looks = (run_memory().take(f"look at {name}") for name in task_vars["ansible_play_batch"])
+            looks = [look for look in stored_looks if look]
 
-            check = internals.is_check_mode(self)
+            is_check_mode = internals.is_check_mode(self)
             group: Sequence[str] = ()
             outside: Sequence[Look] = ()
-            if any(look["pending"] for look in looks) and not check:
+            if any(look["pending"] for look in looks) and not is_check_mode:
                 group, outside = _other_members(Playbook(self, task_vars, arguments["inventory"]), stage, looks)
-            planned = turns(looks, stage.name, group, outside, check=check)
+            planned = turns(looks, stage.name, group, outside, check=is_check_mode)
         return {**result, "changed": False, "turns": planned}
 
 
@@ -108,10 +108,10 @@ def turns(
     if check:
         return [{"hosts": list(members), "wait": True}]
 
-    order = tasks.stage(stage)
-    if order.quorum_role or order.rolling_role:
+    stage_definition = tasks.stage(stage)
+    if stage_definition.quorum_role or stage_definition.rolling_role:
         everyone = dict.fromkeys(group, rolling.RollingMember("", restarts=False)) | _members([*outside, *looks])
-        return _one_at_a_time(members, everyone, quorum=order.quorum_role is not None)
+        return _one_at_a_time(members, everyone, quorum=stage_definition.quorum_role is not None)
 
     for name, member in members.items():
         if member.obstacle:
@@ -126,7 +126,7 @@ def turns(
 
 
 def _one_at_a_time(
-    mine: Mapping[str, rolling.RollingMember], everyone: dict[str, rolling.RollingMember], *, quorum: bool
+    in_play: Mapping[str, rolling.RollingMember], everyone: dict[str, rolling.RollingMember], *, quorum: bool
 ) -> list[Turn]:
     """Return the turns for a service that has a quorum or elects a leader.
 
@@ -136,7 +136,7 @@ def _one_at_a_time(
     """
     needed = majority(len(everyone)) if quorum else 0
     names, one_by_one = rolling.order(everyone, needed)
-    together = [name for name in names if name in mine]
+    together = [name for name in names if name in in_play]
 
     # Plan the later turns as if the hosts of the first turn were already serving.
     everyone = everyone | {name: rolling.RollingMember("follower", restarts=False) for name in together}
@@ -149,7 +149,7 @@ def _one_at_a_time(
         planned.append({"hosts": together, "wait": sum(bool(member.mode) for member in everyone.values()) >= needed})
 
     for name in one_by_one:
-        if name not in mine:
+        if name not in in_play:
             continue
         if quorum and (failure := rolling.unsafe(name, everyone, len(everyone))):
             raise _refusal(name, failure)

@@ -67,8 +67,14 @@ class Exported:
 
 def host_name(inventory_name: str, variables: Variables) -> str:
     """Return a host's name in the cluster: `mesosctl_host.name` if that is set, and otherwise its name in Ansible."""
-    own = variables.get(HOST)
-    return str(_plain(own["name"] if isinstance(own, Mapping) and own.get("name") else inventory_name))
+    host_settings = variables.get(HOST)
+    return str(
+        _plain(
+            host_settings["name"]
+            if isinstance(host_settings, Mapping) and host_settings.get("name")
+            else inventory_name
+        )
+    )
 
 
 def cluster_groups(groups: Mapping[str, Sequence[str]], renamed: object) -> dict[str, list[str]]:
@@ -81,14 +87,14 @@ def cluster_groups(groups: Mapping[str, Sequence[str]], renamed: object) -> dict
         raise InventoryError("this is not a mapping", where=GROUPS, fix=f"{GROUPS}: {{zookeeper: mesos_zookeeper}}")
 
     names = {component.group: component.group for component in _GROUPED}
-    for usual, own in renamed.items():
-        if usual not in names:
-            raise InventoryError("unknown group", where=f"{GROUPS}.{usual}", fix=_groups())
-        if own and str(own) not in groups:
+    for standard, custom in renamed.items():
+        if standard not in names:
+            raise InventoryError("unknown group", where=f"{GROUPS}.{standard}", fix=_groups())
+        if custom and str(custom) not in groups:
             fix = 'correct the name, or write "" if no host has this role'
-            raise InventoryError(f"Ansible's inventory has no group {own}", where=f"{GROUPS}.{usual}", fix=fix)
-        names[usual] = str(own or "")
-    return {usual: [str(host) for host in groups.get(own, ())] for usual, own in names.items()}
+            raise InventoryError(f"Ansible's inventory has no group {custom}", where=f"{GROUPS}.{standard}", fix=fix)
+        names[standard] = str(custom or "")
+    return {standard: [str(host) for host in groups.get(custom, ())] for standard, custom in names.items()}
 
 
 def declared(
@@ -192,12 +198,14 @@ def document_of(
 
     hosts: dict[str, dict[str, Any]] = {}
     for name in roles:
-        own = host_name(name, variables[name])
-        if own in hosts:
+        name_in_cluster = host_name(name, variables[name])
+        if name_in_cluster in hosts:
             raise InventoryError(
-                f"{own} is already the name of another host", where=f"{HOST}.name of {name}", fix="give it another name"
+                f"{name_in_cluster} is already the name of another host",
+                where=f"{HOST}.name of {name}",
+                fix="give it another name",
             )
-        hosts[own] = _host(name, variables[name], roles[name], configured, settings.get("ssh"))
+        hosts[name_in_cluster] = _host(name, variables[name], roles[name], configured, settings.get("ssh"))
 
     document: dict[str, Any] = _plain({"name": NAME, **settings, "hosts": hosts})
     return document
@@ -222,21 +230,21 @@ def _host(
     name: str, variables: Variables, roles: Sequence[str], configured: Mapping[str, str], shared_ssh: object
 ) -> dict[str, Any]:
     """Return a host's entry in the document: its address, its roles, its `mesosctl_host` and its SSH settings."""
-    own = variables.get(HOST) or {}
-    if not isinstance(own, Mapping):
+    host_settings = variables.get(HOST) or {}
+    if not isinstance(host_settings, Mapping):
         raise InventoryError("this is not a mapping", where=f"{HOST} of {name}", fix=f"{HOST}: {{zookeeper_id: 1}}")
-    if "roles" in own:
+    if "roles" in host_settings:
         raise InventoryError("the roles come from Ansible's groups", where=f"{HOST}.roles of {name}", fix=_groups())
 
-    given = {key: value for key, value in own.items() if key != "name"}
-    host = {"address": address(name, variables), "roles": list(roles), **given}
+    explicit = {key: value for key, value in host_settings.items() if key != "name"}
+    host = {"address": address(name, variables), "roles": list(roles), **explicit}
 
-    own_ssh = given.get("ssh") or {}
+    explicit_ssh = explicit.get("ssh") or {}
     # Any other type is reported when the document is loaded.
-    if isinstance(own_ssh, Mapping):
+    if isinstance(explicit_ssh, Mapping):
         login = Login(name, variables, configured)
         route = login.route(str(host["address"]), shared_ssh if isinstance(shared_ssh, Mapping) else {})
-        host["ssh"] = {**route, "sudo": own_ssh.get("user", route["user"]) != "root", **own_ssh}
+        host["ssh"] = {**route, "sudo": explicit_ssh.get("user", route["user"]) != "root", **explicit_ssh}
     return host
 
 
@@ -311,7 +319,7 @@ def _variable(path: KeyPath) -> str:
     if len(path) < 3:
         return f"{HOST}.name of {path[1]}" if len(path) == 2 else "Ansible's groups"
 
-    taken = {("address",): "ansible_host", ("ssh", "port"): "ansible_port", ("ssh", "user"): "ansible_user"}
+    ansible_variables = {("address",): "ansible_host", ("ssh", "port"): "ansible_port", ("ssh", "user"): "ansible_user"}
     if path[2] == "roles":
         return f"the groups of {path[1]}"
-    return f"{taken.get(path[2:]) or '.'.join((HOST, *path[2:]))} of {path[1]}"
+    return f"{ansible_variables.get(path[2:]) or '.'.join((HOST, *path[2:]))} of {path[1]}"
