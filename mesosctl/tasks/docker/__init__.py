@@ -1,6 +1,9 @@
-"""Docker on the agents: the guide's chapter "Add docker.repo for yum", and the engine that "Slave on Docker" needs.
+"""Installs and configures the Docker engine on agents.
 
-Begin with `repository`, which says where the packages come from, and `engine`, which installs and configures them.
-`restart` restarts a running engine, and `live_restore` lets containers survive any restart.
-The chapter "Docker Proxy" is in `tasks/proxy`.
+Begin with `repository`, which decides where the packages come from, and `engine`, which installs and configures them.
+`restart` restarts a running engine, and `live_restore` lets containers survive any restart. Docker's proxy settings are
+in `tasks/proxy`.
+
+In the install guide (docs/install-guide.md), this package covers the chapter "Add docker.repo for yum", and provides
+the engine that the chapter "Slave on Docker" needs.
 """

@@ -1,7 +1,11 @@
-"""Keeps Docker's bridge out of the networks that a host needs.
+"""Keeps Docker's bridge from taking a network that contains addresses which the host has to reach.
 
-The bridge's route hides every address of its network. Docker avoids only networks that the host has a route for (newer
-versions: only those on its own links), so it cuts the host off from whatever lies behind a gateway in 172.17.0.0/16.
+The bridge gets a route for its whole network, and that route "hides" all other machines with an address in it. Docker
+avoids only networks for which the host has a route (newer versions avoid only directly connected ones). By default, it
+therefore cuts the host off from anything in 172.17.0.0/16 that lies behind a gateway.
+
+Before the engine starts, this module predicts Docker's choice. If that would hide another host of the cluster, a proxy
+or a name server, it chooses a different network and sets it as `bip` in daemon.json.
 """
 
 from __future__ import annotations
@@ -26,37 +30,48 @@ POOLS = (
 )
 """The networks that Docker tries, in its order."""
 DEVICE = re.compile(r"docker0|docker_gwbridge|br-[0-9a-f]{12}")
+"""Matches the names of the network interfaces that Docker creates for its bridges."""
 OWN_CHOICE = ("bip", "bridge", "fixed-cidr", "default-address-pools")
-"""Settings with which the operator has chosen the network."""
+"""If daemon.json has any of these settings, the operator has chosen the bridge's network."""
 
 
 def resources(cluster: Cluster, facts: Facts) -> list[File]:
-    """The setting `bip`, if the engine is about to start with a bridge that would hide something."""
+    """Return daemon.json with the setting `bip` added, or nothing if the bridge needs no other network."""
     settings, network = _settings(facts), replacement(cluster, facts)
     if settings is None or network is None:
         return []
+
     content = json.dumps({**settings, "bip": f"{network[1]}/{network.prefixlen}"}, indent=2) + "\n"
     shared = bool(settings)  # it may have the password of a proxy
     return [File(path=DAEMON_JSON, content=content, mode="0600" if shared else "0644", secret=shared)]
 
 
 def replacement(cluster: Cluster, facts: Facts) -> IPv4Network | None:
-    """The network that mesosctl gives to the bridge; None if Docker's choice is harmless, or not ours to change."""
+    """Return the network that mesosctl should give to the bridge in place of Docker's own choice.
+
+    Returns None if Docker's choice is harmless, or if no network is free. It is also None if mesosctl must not
+    interfere: the engine already runs, the operator has chosen the network, or the settings cannot be read.
+    """
     settings = _settings(facts)
     if facts.docker_engine.running or settings is None or any(key in settings for key in OWN_CHOICE):
         return None
     if not hidden(cluster, facts):
         return None
+
     needed = _needed(cluster, facts)
     unused = [pool for pool in POOLS if not any(address in pool for address in needed)]
     return _first_free(unused, _routes(facts)) or _first_free(unused, _links(facts))
 
 
 def hidden(cluster: Cluster, facts: Facts) -> dict[IPv4Network, list[str]]:
-    """What Docker's networks hide from a host, or will hide once its engine starts without a `replacement`."""
+    """Return each Docker network that hides addresses which the host needs, with the descriptions of those addresses.
+
+    If the engine is not running, this predicts what happens when it starts and mesosctl does not choose the network.
+    """
     needed, routes = _needed(cluster, facts), _routes(facts)
     hidden_by: dict[IPv4Network, list[str]] = {}
     for network in _networks(facts):
+        # A more specific route takes precedence over that of the bridge, so its addresses stay reachable.
         narrower = [route.network for route in routes if route.network.prefixlen > network.prefixlen]
         for address, name in needed.items():
             if address in network and not any(address in subnet for subnet in narrower):
@@ -65,36 +80,46 @@ def hidden(cluster: Cluster, facts: Facts) -> dict[IPv4Network, list[str]]:
 
 
 def _networks(facts: Facts) -> list[IPv4Network]:
-    """The networks of Docker's bridges: the present ones, or those that its versions would choose."""
+    """Return the networks of Docker's bridges, or, if the engine is not running, those that it may take at its
+    start.
+    """
     if facts.docker_engine.running:
         return [route.network for route in facts.network.routes if DEVICE.fullmatch(route.device)]
+
     settings = _settings(facts)
     if settings is None or not facts.network.addresses:  # nothing is known of its network
         return []
+
     if any(key in settings for key in OWN_CHOICE):
         try:
             return [IPv4Interface(settings["bip"]).network]
         except (KeyError, ValueError):
             return []
+
+    # A bridge that is left over from an earlier start keeps its network. Otherwise the choice depends on Docker's
+    # version: newer ones avoid only directly connected networks, and older ones avoid all routes.
     left_over = [route.network for route in facts.network.routes if route.device == "docker0"]
     choices = [_first_free(POOLS, routes) for routes in (_links(facts), _routes(facts))]
     return left_over or list(dict.fromkeys(filter(None, choices)))
 
 
 def _first_free(pools: Iterable[IPv4Network], routes: list[IpRoute]) -> IPv4Network | None:
+    """Return the first of the networks that overlaps none of the routes, or None."""
     return next((pool for pool in pools if not any(pool.overlaps(route.network) for route in routes)), None)
 
 
 def _routes(facts: Facts) -> list[IpRoute]:
+    """Return the host's routes, except those of Docker's own bridges."""
     return [route for route in facts.network.routes if not DEVICE.fullmatch(route.device)]
 
 
 def _links(facts: Facts) -> list[IpRoute]:
+    """Return the host's routes to directly connected networks, except those of Docker's own bridges."""
     return [route for route in _routes(facts) if route.direct]
 
 
 def _needed(cluster: Cluster, facts: Facts) -> dict[IPv4Address, str]:
-    """The addresses that a host has to reach, with their names for messages."""
+    """Return the addresses of other machines that a host has to reach, each with a description for messages."""
     needed = {address: str(address) for address in facts.network.peers} | dict(_declared(cluster))
     for own in filter(None, map(ipv4, facts.network.addresses)):
         needed.pop(own, None)
@@ -103,13 +128,17 @@ def _needed(cluster: Cluster, facts: Facts) -> dict[IPv4Address, str]:
 
 @once_per_cluster
 def _declared(cluster: Cluster) -> Mapping[IPv4Address, str]:
+    """Return the IPv4 addresses of the inventory's proxies and hosts, each with a description for messages."""
     named = [*(("the proxy", server) for server in cluster.proxy.servers)]
     named += [(host.name, host.ip) for host in cluster.hosts]
     return {address: f"{name} ({address})" for name, text in named if (address := ipv4(text))}
 
 
 def _settings(facts: Facts) -> dict[str, Any] | None:
-    """The settings of an engine that is not running; None if they are elsewhere or not valid."""
+    """Return the settings in the daemon.json of an engine that is not running.
+
+    Returns None if the file is not valid, or if the engine's command line may configure the bridge.
+    """
     try:
         settings = daemon_json.parse(facts.network.daemon_json)
     except ValueError:

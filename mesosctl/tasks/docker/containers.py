@@ -1,7 +1,10 @@
-"""The Docker containers of Apache's agents, whose tasks fail when the engine restarts.
+"""Builds shell code that finds the Docker containers of an agent of Apache Mesos.
 
-Their executor watches an attached `docker run`, which ends with the daemon. Under live-restore the container then runs
-on without a task, and keeps its ports and volumes.
+The Docker tasks of such an agent fail when the Docker engine restarts. Their executor watches an attached `docker run`,
+and that process exits together with the daemon. If Docker's `live-restore` is on, the container then keeps running
+without a task, and still occupies its ports and volumes. Such a container is called a "stray".
+
+The shell functions are in `containers.sh`. `read_script` also loads the other shell files of this package.
 """
 
 from __future__ import annotations
@@ -22,19 +25,19 @@ def fail_with_engine(cluster: Cluster, host: Host) -> bool:
 
 
 def functions(work_dir: str) -> str:
-    """The text of containers.sh, for the agent with that directory."""
+    """Return the functions of containers.sh, set up for the agent with this work directory."""
     return f"work_dir={sh(work_dir)}\n{script('containers.sh')}"
 
 
 def strays(cluster: Cluster, host: Host) -> str:
-    """A sh command that prints the agent's running containers that have no task."""
+    """Return a shell command that prints the agent's running containers that no longer have a task."""
     agent = cluster.agent(host)
-    # A request would start a stopped engine through its socket.
+    # Ask Docker only if dockerd runs, because a request to its socket would start a stopped engine.
     ask = "! grep -qs ^dockerd /proc/[0-9]*/comm || stray_containers 2>/dev/null"
     return f"docker={sh(agent.flags.get('docker', 'docker'))} {functions(agent.work_dir)}{ask}"
 
 
 @functools.cache
 def script(name: str) -> str:
-    """A shell file of this package, without its comments."""
+    """Return the text of a shell file in this package, without its comments."""
     return without_comments(importlib.resources.files(__package__).joinpath(name).read_text())

@@ -1,6 +1,8 @@
-"""The Docker engine on agents, from the distribution or from Docker's own repository.
+"""Installs, configures and starts the Docker engine on agents.
 
-An existing engine is used as it is.
+`resources` returns the files, packages and services that a host must have; `mesosctl bootstrap` applies them. The
+packages come from the distribution or from Docker's own repository, as `repository` decides. An engine that is already
+installed is never replaced.
 """
 
 from __future__ import annotations
@@ -19,24 +21,37 @@ TITLE = "Docker engine"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources for a host's Docker engine.
+
+    On a host that is not an agent, they only remove the live-restore setup that mesosctl may have made earlier.
+    """
     of_engine = _of_agent(cluster, facts) if host.has(Role.AGENT) else []
     return [*of_engine, *live_restore.resources(cluster, host, facts)]
 
 
 def _of_agent(cluster: Cluster, facts: Facts) -> list[Resource]:
+    """Return the engine's settings, packages and service for an agent.
+
+    If the inventory has `docker.source: none`, mesosctl does not manage the engine, and only the registry mirrors and
+    the certificates of registries are returned.
+    """
     of_registries = [*registries.mirrors(cluster, facts), *registries.authorities(cluster, facts)]
     if source(cluster, facts) == "none":
         return of_registries
+
     desired: list[Resource] = [*bridge.resources(cluster, facts), *of_registries]
     if text := found_engine(cluster, facts):
         desired.append(Command(name="existing Docker engine", check=f"echo {sh(f'note: {text}')}", apply=":"))
+
     names = packages(origin(cluster, facts), facts)
     if names and facts.package_manager:
-        # The package starts the engine, so its settings and its repository have to be in place.
+        # Installing the package starts the engine. So it may be installed early, together with other packages, only if
+        # no repository and no settings have to be in place first.
         early = origin(cluster, facts) == "os" and not desired
         proxy = environment(cluster)
         desired.append(Packages(names=names, manager=facts.package_manager, proxy=proxy, may_go_early=early))
-    # The component `proxy` restarts the engine for a new proxy.
+
+    # The service is not restarted here. When the proxy changes, the component `proxy` restarts it.
     engine = facts.docker_engine
     has_just_answered = bool(engine.version)
     ready = "" if has_just_answered else f"{sh(engine.client or 'docker')} version >/dev/null"
@@ -44,10 +59,11 @@ def _of_agent(cluster: Cluster, facts: Facts) -> list[Resource]:
 
 
 def found_engine(cluster: Cluster, facts: Facts) -> str:
-    """A note about an existing engine that mesosctl would not have installed, "" if there is none."""
+    """Return a note about an installed engine that mesosctl would not have chosen, or "" if there is no such engine."""
     wanted, engine = source(cluster, facts), facts.docker_engine
     if origin(cluster, facts) == wanted:
         return ""
+
     text = f"uses the existing Docker engine: {engine.description}"
     if cluster.docker.source == "auto" or (wanted, engine.package) == ("docker", "docker-ce"):
         return text
@@ -55,7 +71,11 @@ def found_engine(cluster: Cluster, facts: Facts) -> str:
 
 
 def packages(origin: str, facts: Facts) -> tuple[str, ...]:
-    """The packages of an engine with its client, for a host's release."""
+    """Return the packages of the engine and its client for the host's OS release.
+
+    `origin` is `os` for the distribution's packages, or `docker` for Docker's own. With any other value, nothing is
+    installed.
+    """
     if origin == "os":
         client = ("docker-cli",) if _client_is_separate(facts) else ()
         return (own_package(facts), *client, "ca-certificates")
@@ -65,21 +85,26 @@ def packages(origin: str, facts: Facts) -> tuple[str, ...]:
 
 
 def needed_kernel_modules(cluster: Cluster, facts: Facts) -> tuple[str, ...]:
-    """The package of the running kernel that is installed with an agent's engine, if there is one."""
+    """Return the package of kernel modules that is installed together with an agent's engine, or () if none is."""
     return _kernel_modules(facts) if origin(cluster, facts) == "docker" else ()
 
 
 def _client_is_separate(facts: Facts) -> bool:
+    """Return whether the distribution ships the `docker` command in a package of its own, docker-cli."""
     release = facts.os_version.partition(".")[0]  # "" in testing and unstable
     return facts.docker_engine.separate_client or (facts.os_id == "debian" and (not release or int(release) >= 13))
 
 
 def _kernel_modules(facts: Facts) -> tuple[str, ...]:
-    """From RHEL 10 on, the iptables module addrtype, which dockerd needs, is in a separate package for each kernel."""
+    """Return the package with extra modules for the running kernel, or () if dockerd does not need it.
+
+    dockerd needs the iptables module addrtype. From RHEL 10 on, that is in a separate package for each kernel version.
+    """
     kernel, _, variant = facts.kernel.partition(f".{facts.architecture}")
     variant = variant.lstrip("+.")  # such as 64k, rt or debug
     release = re.search(r"\.el(\d+)(uek)?", kernel)
     if not release or int(release[1]) < 10:
         return ()
+
     flavour = f"uek{variant}" if release[2] else variant  # Oracle's own kernel
     return ("-".join(filter(None, ("kernel", flavour, "modules-extra", kernel))),)

@@ -1,11 +1,14 @@
-"""Leaves Docker's `live-restore` on, so that containers survive any restart of the engine.
+"""Turns Docker's `live-restore` on permanently, so that containers survive any restart of the engine.
 
-A running daemon reloads the setting, so turning it on ends no container. daemon.json belongs to the operator: the key
-is ours by record, and one that they have set wins. `live_restore.sh` has the commands, and decides on the host, because
-the engine of a new host does not exist before the run.
+A running daemon can reload this setting, so turning it on stops no container. The setting is in daemon.json, which
+belongs to the operator. mesosctl therefore keeps a marker file when it has added the key, and never overrides a value
+that the operator has set. The shell functions in `live_restore.sh` make these decisions on the host, because a new host
+has no engine yet when the run is planned.
 
-Under live-restore, Docker would leave its containers to be killed when the host shuts down. A drop-in therefore turns
-the setting off again at that moment. Hosts without the setting get the temporary switch of `restart`.
+With live-restore, Docker would not stop its containers when the host shuts down, and they would be killed. A systemd
+drop-in therefore turns the setting off again at shutdown.
+
+On hosts without the permanent setting, the module `restart` turns it on just for the duration of a restart.
 """
 
 from __future__ import annotations
@@ -26,22 +29,31 @@ from mesosctl.templates import render
 from mesosctl.templates.filters import sh
 
 RECORD = f"{STATE_DIR}/docker-live-restore"
+"""The marker file that exists while the live-restore key in daemon.json is one that mesosctl has added."""
 DROP_IN = "/etc/systemd/system/docker.service.d/mesosctl-shutdown.conf"
 SCRIPT = "/etc/docker/mesosctl-shutdown.sh"
 
 
 class DropIn(NamedTuple):
+    """The values for the template of the systemd drop-in."""
+
     script: str
 
 
 class Shutdown(NamedTuple):
+    """The values for the template of the script that runs when the host shuts down."""
+
     record: str
     config: str
     docker: str
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """They come after the engine has started, and after the mirrors, which expect the file as the facts have it."""
+    """Return the resources that turn live-restore on, or that remove mesosctl's setup if the host should not have it.
+
+    They must be applied after the engine has started. They must also follow the registry mirrors, whose command expects
+    daemon.json to be unchanged since the facts were gathered.
+    """
     engine = facts.docker_engine
     if not _is_wanted(cluster, host, facts):
         return _removal(facts)
@@ -61,7 +73,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def without_own_setting(engine: DockerFacts, text: str) -> str:
-    """The text of daemon.json as `remove_own_setting` leaves it."""
+    """Return the text of daemon.json without the live-restore key that mesosctl has added.
+
+    This predicts the result of the shell function `remove_own_setting`.
+    """
     if not engine.has_own_live_restore or daemon_json.parse(text).get("live-restore") is not True:
         return text
     setting = r'\s*"live-restore"\s*:\s*true'
@@ -69,6 +84,7 @@ def without_own_setting(engine: DockerFacts, text: str) -> str:
 
 
 def _is_wanted(cluster: Cluster, host: Host, facts: Facts) -> bool:
+    """Return whether the host should have live-restore turned on permanently."""
     has_docker_tasks = host.has(Role.AGENT) and "docker" in cluster.agent(host).containerizers
     if not (cluster.docker.live_restore and has_docker_tasks and cluster.can(Capability.DOCKER_RESTART)):
         return False
@@ -77,8 +93,10 @@ def _is_wanted(cluster: Cluster, host: Host, facts: Facts) -> bool:
 
 
 def _at_shutdown(facts: Facts) -> list[Resource]:
+    """Return the script and the systemd drop-in that let Docker stop its containers when the host shuts down."""
     if facts.init != "systemd":
         return []
+
     engine = facts.docker_engine
     script = Shutdown(record=RECORD, config=engine.config, docker=engine.client or "docker")
     return [
@@ -90,19 +108,24 @@ def _at_shutdown(facts: Facts) -> list[Resource]:
 
 
 def _removal(facts: Facts) -> list[Resource]:
+    """Return the resources that remove the setting and the shutdown files, as far as mesosctl has added them."""
     engine = facts.docker_engine
     desired: list[Resource] = []
     if engine.has_own_live_restore:
         remove = f"{_head(engine)}remove_own_setting"
         name, is_ours = f"removal of {_name(engine)}", f"[ -e {RECORD} ]"
         desired.append(Command(name=name, check=f"! {is_ours}", apply=remove, revert=remove, revert_if=is_ours))
+
     if files := [FileReverted(path=path) for path in (DROP_IN, SCRIPT) if path in facts.ownership.paths]:
         desired += [_unit_reload_at_reset(engine), *files, _unit_reload(engine)]
     return desired
 
 
 def _unit_reload(engine: DockerFacts) -> Command:
-    """The drop-in notifies no service, because that would make the next run restart Docker."""
+    """Return the command that runs `systemctl daemon-reload` after the drop-in has been added or removed.
+
+    The drop-in cannot simply notify the service, because the next run would then restart Docker.
+    """
     is_loaded = _is_loaded(engine)
     return Command(
         name="systemd knows how Docker stops at shutdown",
@@ -112,12 +135,17 @@ def _unit_reload(engine: DockerFacts) -> Command:
 
 
 def _unit_reload_at_reset(engine: DockerFacts) -> Command:
-    """It precedes the files, because a reset goes backwards."""
+    """Return a command that does nothing when applied, and runs `systemctl daemon-reload` when it is reverted.
+
+    `mesosctl reset` reverts resources in reverse order. So this one must be listed before the files, in order to run
+    after they are deleted.
+    """
     name, reload = "systemd's copy of the drop-in for shutdowns", "systemctl daemon-reload"
     return Command(name=name, check=":", apply=":", revert=reload, revert_if=_is_loaded(engine))
 
 
 def _is_loaded(engine: DockerFacts) -> str:
+    """Return a shell test of whether systemd has loaded the drop-in."""
     return f"systemctl show -p ExecStop {sh(engine.service)}.service | grep -qF {SCRIPT}"
 
 
@@ -126,5 +154,6 @@ def _name(engine: DockerFacts) -> str:
 
 
 def _head(engine: DockerFacts) -> str:
+    """Return the shell variables and functions that precede each call of a function in live_restore.sh."""
     variables = f"service={sh(engine.service)} docker={sh(engine.client or 'docker')} config={sh(engine.config)}"
     return f"{variables}\n{restart.functions()}{containers.script('live_restore.sh')}"

@@ -1,7 +1,8 @@
-"""Registry mirrors and the authorities of private registries. Neither needs a restart of Docker.
+"""Configures Docker's registry mirrors, and the CA certificates of private registries.
 
-daemon.json belongs to the operator, so mesosctl adds and removes only its own mirrors, and records which those are. A
-running daemon reloads them. `mirrors.sh` has the commands.
+`engine` applies both on agents, and neither needs a restart of Docker. The mirrors are listed in daemon.json, which
+belongs to the operator. mesosctl therefore adds and removes only its own mirrors, and records on the host which those
+are. The shell functions in `mirrors.sh` write the file, and make a running daemon reload it.
 """
 
 from __future__ import annotations
@@ -31,10 +32,14 @@ from mesosctl.templates.filters import sh
 SETTING = "registry-mirrors"
 HUB = "docker.io"
 AUTHORITY = "/etc/docker/certs.d/{}/mesosctl.crt"
-"""Docker reads every `.crt` in a registry's folder at each pull, so the operator's own `ca.crt` stays."""
+"""The path of a registry's CA certificates, with a placeholder for the registry.
+
+Docker reads every `.crt` file in that folder at each pull, so the operator's own `ca.crt` can stay next to this one.
+"""
 
 
 def authorities(cluster: Cluster, facts: Facts) -> list[Resource]:
+    """Return a file of CA certificates for each registry, and revert the files that are no longer in the inventory."""
     wanted = _certificates(cluster)
     recorded = filter(re.compile(AUTHORITY.format("[^/]+")).fullmatch, sorted(facts.ownership.paths))
     return [
@@ -45,41 +50,58 @@ def authorities(cluster: Cluster, facts: Facts) -> list[Resource]:
 
 @once_per_cluster
 def _certificates(cluster: Cluster) -> dict[str, str]:
-    """By path. The operator's file may also hold a private key, which must not reach the hosts."""
+    """Return the CA certificates of the registries as PEM text, by their path on the hosts.
+
+    Only certificates are taken from the operator's files. Those may also hold a private key, which must not reach the
+    hosts.
+    """
     pems = {registry: formats.extract_certificates(text) for registry, text in cluster.docker.authorities.items()}
-    # With containerd's image store, the default since Docker 29, a mirror is verified with Docker Hub's authorities.
+
+    # With containerd's image store, the default since Docker 29, a mirror is verified with the CAs of Docker Hub. So
+    # the mirrors' CAs are added to those.
     for_hub = (HUB, *(urlsplit(mirror).netloc for mirror in cluster.docker.mirrors))
     if trusted := dict.fromkeys(pems[registry] for registry in for_hub if registry in pems):
         pems[HUB] = "".join(trusted)
+
     return {AUTHORITY.format(registry): pem for registry, pem in pems.items()}
 
 
 def untrusted_for_tokens(cluster: Cluster, engine: DockerFacts) -> list[str]:
-    """The registries whose authority this engine ignores when it asks them for a token.
+    """Return the registries whose CA this engine ignores when it requests an access token from them.
 
-    Docker 29.0 to 29.4 send that request with the system's trust store alone, which has `proxy.ca`.
+    Docker 29.0 to 29.4 verify that request with the system's trust store alone. That store has the certificates from
+    the inventory's `proxy.ca`, so a registry whose CA is also given there is not affected.
     """
     if not re.match(r"29\.[0-4]\.", engine.version):
         return []
+
     in_system = "".join(cluster.proxy.authorities)
     files = cluster.docker.authorities
     return [registry for registry, text in files.items() if formats.extract_certificates(text) not in in_system]
 
 
 def mirrors(cluster: Cluster, facts: Facts) -> list[Resource]:
+    """Return the command that brings the registry mirrors in daemon.json in line with the inventory.
+
+    Returns nothing if mesosctl has no mirrors to add or remove. It also returns nothing if daemon.json is not valid,
+    which `find_mirror_refusals` reports.
+    """
     engine, declared = facts.docker_engine, cluster.docker.mirrors
     if (not declared and engine.own_mirrors is None) or _unreadable(engine):
         return []
-    # The bridge's setting is written just before.
+
+    # The bridge's setting is written to daemon.json just before this command runs, so start from that content.
     with_bridge = [] if source(cluster, facts) == "none" else bridge.resources(cluster, facts)
     text = with_bridge[0].content if with_bridge else engine.settings or ""
+
     head = (
         f"service={sh(engine.service)} docker={sh(engine.client or 'docker')} config={sh(engine.config)}\n"
         f"{restart.functions()}{_functions()}"
     )
     wanted = _variables(text, declared, engine.own_mirrors or ())
-    # A reset removes live-restore first.
+    # `mesosctl reset` removes the live-restore setting before it removes the mirrors.
     undone = _variables(live_restore.without_own_setting(engine, text), (), engine.own_mirrors or ())
+
     what = f"registry mirrors {', '.join(declared)}" if declared else "removal of registry mirrors"
     command = FileCommand(
         name=f"{what} in {engine.config}",
@@ -92,16 +114,19 @@ def mirrors(cluster: Cluster, facts: Facts) -> list[Resource]:
 
 
 def refusals(cluster: Cluster, host: str, facts: Facts) -> Iterator[Problem]:
+    """Yield a problem for each reason why the host's registry mirrors cannot be changed."""
     engine = facts.docker_engine
     if (cluster.docker.mirrors or engine.own_mirrors is not None) and (mistake := _unreadable(engine)):
         what = f"the registry mirrors cannot be changed, because {engine.config} is not valid: {mistake}"
         yield Problem("docker-mirrors", (host,), what, "repair that file; Docker would not start again with it")
+
     if cluster.docker.mirrors and engine.has_mirror_flag:
         what = f"Docker has --registry-mirror on its command line, and would not start with mirrors in {engine.config}"
         yield Problem("docker-mirrors", (host,), what, "move that mirror from Docker's options to docker.mirrors")
 
 
 def _unreadable(engine: DockerFacts) -> str:
+    """Return what is wrong with daemon.json or with its list of mirrors, or "" if both are valid."""
     if mistake := daemon_json.mistake(engine.settings):
         return mistake
     listed = daemon_json.parse(engine.settings).get(SETTING) or []
@@ -110,7 +135,11 @@ def _unreadable(engine: DockerFacts) -> str:
 
 
 def _variables(text: str, declared: Sequence[str], recorded: Sequence[str]) -> str:
-    """Those of mirrors.sh, for a file with this text that is to have the `declared` mirrors before the operator's."""
+    """Return a line of shell that sets the input variables of mirrors.sh. The head of that file explains them.
+
+    `text` is the current content of daemon.json. `declared` are the mirrors that mesosctl should add, and `recorded`
+    those that it has added earlier. The declared mirrors are listed before the operator's own.
+    """
     settings = daemon_json.parse(text)
     present: list[str] = settings.get(SETTING) or []
     operators = [address for address in present if address not in recorded]
@@ -128,6 +157,7 @@ def _variables(text: str, declared: Sequence[str], recorded: Sequence[str]) -> s
         after = to_reload
     else:
         after = formatted({key: value for key, value in settings.items() if key != SETTING})
+
     in_effect = "".join(dict.fromkeys(f"{address.rstrip('/')}/ " for address in listed))
     variables = {
         "before": _digest(text),

@@ -1,8 +1,11 @@
-"""The guide's chapter "Add docker.repo for yum": Docker's own packages, for apt and for dnf or yum, on agents.
+"""Decides where an agent's Docker packages come from, and adds Docker's repository to apt, dnf or yum if needed.
 
-The guide's yum.dockerproject.org was shut down in 2020; download.docker.com replaced it. The signing key is fetched
-by the host, with apt's own downloader and so through apt's own proxy. A source of apt for the same repository that is
-there already is used: apt refuses to work with two that name different keys. Formats: sources.list(5), dnf.conf(5).
+This is the install guide's chapter "Add docker.repo for yum". The original guide used yum.dockerproject.org, which was
+shut down in 2020 and replaced by download.docker.com.
+
+With apt, the host fetches the signing key itself, using apt's downloader and thus apt's proxy. If the host already has
+a source for the same repository, mesosctl uses that one, because apt refuses two such sources with different keys. The
+file formats are described in sources.list(5) and dnf.conf(5).
 """
 
 from __future__ import annotations
@@ -28,6 +31,8 @@ REPO = "/etc/yum.repos.d/docker-ce.repo"
 
 
 class AptEntry(NamedTuple):
+    """The values for the template of docker.list."""
+
     key: str
     address: str
     codename: str
@@ -35,29 +40,39 @@ class AptEntry(NamedTuple):
 
 
 class YumRepository(NamedTuple):
+    """The values for the template of docker-ce.repo."""
+
     address: str
     channel: str
     gpg_key: str
     direct: bool
-    """It is reached without the proxy of dnf.conf."""
+    """Whether the repository is reached without the proxy that dnf.conf sets."""
 
 
 def source(cluster: Cluster, facts: Facts) -> str:
-    """The source of the engine on this host: `os`, `docker` or `none`."""
+    """Return where the inventory wants this host's engine to come from.
+
+    The result is `os` for the distribution's packages, `docker` for Docker's repository, or `none` if mesosctl does not
+    manage the engine.
+    """
     if cluster.docker.source != "auto":
         return cluster.docker.source
     return "os" if own_package(facts) else "docker"
 
 
 def own_package(facts: Facts) -> str:
-    """The distribution's own package of the engine, "" if it has none."""
+    """Return the name of the distribution's own Docker package, or "" if it has none."""
     if facts.os_id == "amzn":
         return "docker"
     return "" if facts.family == "redhat" else "docker.io"
 
 
 def origin(cluster: Cluster, facts: Facts) -> str:
-    """The same as `source`, given the present engine. `other`: mesosctl did not install it, and would not."""
+    """Return where the host's installed engine came from, or else where a new one will come from.
+
+    The values are those of `choose_engine_source`, and also `other`: an engine that mesosctl did not install, and that
+    is not the distribution's package either.
+    """
     wanted, engine = source(cluster, facts), facts.docker_engine
     if wanted == "none" or not engine.path:
         return wanted
@@ -67,6 +82,7 @@ def origin(cluster: Cluster, facts: Facts) -> str:
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources that add Docker's repository, or that revert its file if the host does not need it."""
     wanted = host.has(Role.AGENT) and origin(cluster, facts) == "docker" and not existing(cluster, facts)
     if facts.package_manager == "apt":
         return _apt(cluster, facts) if wanted else [FileReverted(path=SOURCES, notify=("apt-lists",))]
@@ -78,16 +94,17 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def existing(cluster: Cluster, facts: Facts) -> list[AptSource]:
-    """The host's own sources of Docker's repository for its release."""
+    """Return the apt sources of Docker's repository for this OS release that the host has apart from mesosctl's."""
     place = (_without_scheme(_apt_address(cluster, facts)), facts.os_codename)
     return [item for item in facts.docker_engine.sources if (_without_scheme(item.address), item.release) == place]
 
 
 def address_and_key(cluster: Cluster, facts: Facts) -> tuple[str, str]:
-    """The repository for a host (for apt with suite and component), and the address of its key.
+    """Return the address of Docker's repository for a host, and the URL of its signing key.
 
-    Docker's rpms are organised by major releases. The host's own `$releasever` would lead nowhere if the host is pinned
-    to a minor release (`subscription-manager release --set`, /etc/dnf/vars), or on RHEL 7 (`7Server`).
+    For apt, the address is followed by the suite and the component. For rpms, it contains the major release, by which
+    Docker's repository is organised. The host's own `$releasever` would not work if the host is pinned to a minor
+    release (`subscription-manager release --set`, /etc/dnf/vars), or on RHEL 7, where it is `7Server`.
     """
     docker = cluster.docker
     if facts.package_manager == "apt":
@@ -150,6 +167,7 @@ def _without_scheme(address: str) -> str:
 
 
 def _apt(cluster: Cluster, facts: Facts) -> list[Resource]:
+    """Return the resources that add the repository to apt: CA certificates, the signing key and the source."""
     address = _apt_address(cluster, facts)
     _, key = address_and_key(cluster, facts)
     content = render(SOURCES[1:], AptEntry(KEY, address, facts.os_codename, cluster.docker.channel))
@@ -173,8 +191,10 @@ def _yum(cluster: Cluster, facts: Facts) -> File:
 
 
 def _direct(cluster: Cluster) -> bool:
-    """dnf and yum have no exceptions from their own proxy setting, so the repository itself must say that it needs
-    none."""
+    """Return whether the inventory exempts Docker's repository from the proxy that dnf and yum are set up to use.
+
+    Their proxy setting has no list of exceptions, so the repository's own file must turn the proxy off.
+    """
     proxy = cluster.proxy
     if not (proxy.https or proxy.http) or not proxy.tools.packages:
         return False

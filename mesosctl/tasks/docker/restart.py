@@ -1,9 +1,13 @@
-"""Restarts a running Docker engine for settings that it reads only at its start, and keeps its containers running.
+"""Restarts a running Docker engine without stopping its containers.
 
-Docker keeps its containers during a restart if `live-restore` is on, a setting of daemon.json that a running daemon can
-reload (docs.docker.com, "Live restore"). Unless it stays on (`live_restore`), it is turned on only for the restart,
-because the file belongs to the operator. `restart.sh` has the commands, and `tasks_restart.sh` those for tasks that
-fail nevertheless.
+A restart is needed for settings that Docker reads only at its start, such as its proxy. Containers survive it if
+`live-restore` is on, a setting in daemon.json that a running daemon can reload (docs.docker.com, "Live restore"). That
+file belongs to the operator, so this module turns the setting on only for the restart. (The module `live_restore` can
+turn it on permanently.)
+
+The resources here call the shell functions of `restart.sh`, where `due` tests whether a restart is pending. The Docker
+tasks of an Apache Mesos agent fail in spite of live-restore, and `tasks_restart.sh` has the functions that replace them
+safely.
 """
 
 from __future__ import annotations
@@ -21,9 +25,10 @@ TASKS_RELEASED = "old containers of tasks stopped, and the agent running again"
 
 
 def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
-    """The restart, if the host needs one, with its preparation and clean-up.
+    """Return the resources that restart Docker if a restart is pending, with the steps before and after it.
 
-    `fails_tasks`: see `containers.fail_with_engine`.
+    `fails_tasks` says that the agent's Docker tasks do not survive the restart, and have to be replaced. See
+    `containers.has_tasks_that_fail_on_restart`.
     """
     engine = facts.docker_engine
     client = engine.client or "docker"
@@ -37,13 +42,18 @@ def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
         start=False,
         ready=f"{sh(client)} version >/dev/null",
     )
+
     head = f"service={sh(engine.service)} docker={sh(client)} config={sh(engine.config)}\n{functions()}"
     settled = AroundRestart(
         name="containers after the restart of Docker", check=f'{head}[ ! -e "$R" ]', apply=f"{head}settle"
     )
     restart = _with_tasks(service, facts, head + containers.functions(agent_dir)) if agent_dir else [service]
+
+    # A stopped engine has no containers to protect. But if an earlier run restarted it and did not see it come up, that
+    # run's clean-up is still due.
     if not engine.running:
         return [*restart, settled] if engine.restarting else [service]
+
     answers = Obstacle(
         name="Docker is not responding, and its containers would be stopped",
         check=f"{head}! due || answers",
@@ -54,7 +64,11 @@ def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
 
 
 def _with_tasks(service: Service, facts: Facts, head: str) -> list[Resource]:
-    """The restart between the steps that replace the agent's Docker tasks."""
+    """Return the restart of Docker, between the two steps that replace the agent's Docker tasks.
+
+    The first step stops the agent, if mesosctl manages its service. The second stops the tasks' old containers, and
+    starts the agent again.
+    """
     is_ours = AGENT in facts.mesos.installed and AGENT not in facts.mesos.strangers
     head += f"manager={facts.init} agent={AGENT if is_ours else ''}\n{containers.script('tasks_restart.sh')}"
     return [
@@ -65,9 +79,16 @@ def _with_tasks(service: Service, facts: Facts, head: str) -> list[Resource]:
 
 
 def _before(engine: DockerFacts, head: str, *, kept: str) -> list[Resource]:
+    """Return the resource that runs just before the restart, if one is needed.
+
+    Normally it turns live-restore on. If daemon.json is not valid, it blocks the restart instead. If live-restore
+    cannot be turned on, it only tells the operator which containers will stop. `kept` describes, for the output, the
+    containers that keep running.
+    """
     if broken := daemon_json.mistake(engine.settings):
         name = f"{engine.config} is not valid ({broken}), and Docker would not start again"
         return [Obstacle(name=name, check=f"{head}! due", apply="echo 'repair that file first'; false")]
+
     reason = why_containers_end(engine)
     if not reason:
         keep = AroundRestart(
@@ -76,6 +97,7 @@ def _before(engine: DockerFacts, head: str, *, kept: str) -> list[Resource]:
             apply=f"{head}keep_containers",
         )
         return [keep]
+
     if not engine.containers:
         return []
     name = f"containers that will stop when Docker restarts, because {reason}: {', '.join(engine.containers)}"
@@ -83,7 +105,7 @@ def _before(engine: DockerFacts, head: str, *, kept: str) -> list[Resource]:
 
 
 def why_containers_end(engine: DockerFacts) -> str:
-    """Why live-restore cannot be turned on without changing the operator's settings; "" if it can."""
+    """Return why live-restore cannot be turned on without changing the operator's settings, or "" if it can."""
     if engine.live_restore:
         return ""
     if engine.swarm:
@@ -94,5 +116,5 @@ def why_containers_end(engine: DockerFacts) -> str:
 
 
 def functions() -> str:
-    """The text of restart.sh."""
+    """Return the shell functions of restart.sh."""
     return containers.script("restart.sh")

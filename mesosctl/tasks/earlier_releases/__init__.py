@@ -1,4 +1,5 @@
-"""Code that only clusters of earlier releases need. Each module can go when upgrades from its releases end.
+"""Code that is needed only for clusters that earlier releases of mesosctl have set up.
 
-Two more such modules belong to other layers: `operations/upgrade/new_fields.py` and `runtime/agent/stranded_data.py`.
+Each module can be deleted once upgrades from the releases that it serves are no longer supported. Two more such modules
+belong to other layers: `operations/upgrade/new_fields.py` and `runtime/agent/stranded_data.py`.
 """

@@ -1,7 +1,9 @@
-"""Releases up to 0.5.0 carry no list of their features. `rollback` recognizes each by a module that came with it.
+"""Tells `mesosctl rollback` which features an old release of mesosctl has.
 
-These are paths in those releases, whatever the modules are called today. The table is closed: a new feature needs only
-a line in `mesosctl/shared/features.txt`.
+Releases up to 0.5.0 contain no list of their features, so `rollback` recognizes each feature by a module that was
+introduced with it. The paths are those in the old releases, even where a module has been renamed since.
+
+Do not add to this table. A new feature needs only a line in `mesosctl/shared/features.txt`.
 """
 
 FEATURE_MODULES = {

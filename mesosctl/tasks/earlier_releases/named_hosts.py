@@ -1,8 +1,11 @@
-"""Releases up to 0.5.0 configured a host that is listed by name with that name, and with no address to listen on.
+"""Decides whether a host that an old release configured by name can keep that configuration.
 
-Masters and agents then advertise whatever the machine's own host name resolves to. Where that works, the host stays as
-it is: its executors keep their agent, and it follows its name to a new address without a run. Where it does not, the
-host gets an address like any other.
+If the inventory listed a host by name, mesosctl up to 0.5.0 wrote that name into the configuration, and gave the
+services no IP address to listen on. Masters and agents then advertise whatever the machine's own host name resolves to.
+
+Where that works, `tasks/network/addresses.py` leaves the host as it is. Its executors then stay connected to their
+agent, and if its name gets a new address, no run of mesosctl is needed. Where it does not work, the host is configured
+with an IP address like any other.
 """
 
 from __future__ import annotations
@@ -13,16 +16,18 @@ from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.tasks.identity import own_addresses
 
 _ADDRESS_FLAGS = frozenset({"ip", "advertise_ip", "ip_discovery_command"})
+"""The flags of a master or agent that set the address which it advertises."""
 
 
 def works_by_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
-    """Whether the host is configured with its name, and nothing shows that the others cannot reach it that way."""
+    """Return whether the host is configured with its name, and nothing shows that this makes it unreachable."""
     if not _is_configured_by_name(host, facts):
         return False
     if len(cluster.hosts) == 1:
         return True
 
-    # A name that does not resolve at all proves nothing: the name server may be down.
+    # `host.entry` is the name in the inventory, and `facts.hostname` is the machine's own host name. If neither
+    # resolves, that proves nothing, because the name server may be down.
     lookups = facts.network.lookups
     of_entry, of_machine = lookups.get(host.entry, ()), lookups.get(facts.hostname, ())
     is_peer = host.has(Role.ZOOKEEPER) and len(cluster.with_role(Role.ZOOKEEPER)) > 1
@@ -34,19 +39,24 @@ def works_by_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
 
 
 def agent_listens_on_all(facts: Facts) -> bool:
+    """Return whether the host's agent was started without `--ip`, and thus listens on all interfaces."""
     agent = facts.mesos.agent
     return bool(agent and agent.started and "ip" not in agent.flags)
 
 
 def configured_peers(facts: Facts) -> set[str]:
-    """The names and addresses by which a host knows the others."""
+    """Return the names and addresses of cluster hosts that appear in this host's configuration."""
     servers = facts.identity.record.servers if facts.identity.record else ()
     ensemble = (peer.address for peer in facts.zookeeper.peers.values())
     return {*servers, *ensemble, *facts.identity.agents, *facts.identity.followed, *facts.mesos.masters}
 
 
 def _is_configured_by_name(host: Host, facts: Facts) -> bool:
-    """Later releases note a host's IP address in its mark. The earliest ones wrote no mark."""
+    """Return whether mesosctl has configured this host with its name, and never with an IP address.
+
+    Later releases write the host's IP address into its identity file (see `tasks/identity.py`). The earliest releases
+    wrote no such file, so without one it is enough that the host has enabled services.
+    """
     former = own_addresses(facts)
     if is_address(host.entry) or any(map(is_address, former)):
         return False
@@ -54,5 +64,6 @@ def _is_configured_by_name(host: Host, facts: Facts) -> bool:
 
 
 def _advertises_its_host_name(cluster: Cluster, host: Host) -> bool:
+    """Return whether the host runs a master or an agent for which the inventory sets no address flag."""
     programs = {Role.MASTER: cluster.mesos.master.flags, Role.AGENT: cluster.agent(host).flags}
     return any(host.has(role) and _ADDRESS_FLAGS.isdisjoint(flags) for role, flags in programs.items())

@@ -1,4 +1,7 @@
-"""Up to 0.5.0, the masters had a block in root's ~/.ssh/config. Its key displaced root's own."""
+"""Removes the block that mesosctl up to 0.5.0 wrote into root's ~/.ssh/config on the masters.
+
+The block specified an SSH key, which ssh then used instead of root's own key.
+"""
 
 from __future__ import annotations
 
@@ -8,4 +11,5 @@ from mesosctl.tasks.common import root
 
 
 def removed(facts: Facts) -> Block:
+    """Return the resource that removes the block. A `Block` with empty content does that."""
     return Block(path=f"{root(facts).home}/.ssh/config", name="nodes", content="")

@@ -1,8 +1,8 @@
-"""Moves a running cluster from the credential that all agents shared to a credential for each agent.
+"""Migrates a running cluster from one credential that all agents share to a credential for each agent.
 
-Earlier releases gave every agent the principal `agent`. An agent changes to its own only once all masters accept that,
-so a canary keeps the shared one. Masters accept the shared one for as long as an agent uses it, or would use it again
-after a rollback.
+Earlier releases of mesosctl gave every agent the principal `agent`. An agent switches to its own credential only once
+all masters accept it. So an agent that is upgraded ahead of the masters, as a canary, keeps the shared one. The masters
+accept the shared credential for as long as any agent uses it, or would use it again after a rollback.
 """
 
 from __future__ import annotations
@@ -16,36 +16,43 @@ from mesosctl.tasks.mesos import logins
 
 
 def keep_while_needed(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[str]) -> Cluster:
-    """Return the cluster as far as a run on the hosts `updated` can move it. Masters restart before agents."""
+    """Return the cluster with `shared_login` set to say who still needs the shared credential after this run.
+
+    `updated` has the names of the hosts that the run will update. The run restarts masters before agents, so the agents
+    can rely on the updated masters. If no host uses or accepts the shared credential, the cluster is returned
+    unchanged.
+    """
     if not logins.agents_have_own(cluster):
         return cluster
+
     waiting = _waiting(cluster, facts, updated)
     states = [host_facts.mesos.logins for host_facts in facts.values()]
     if not any(state.accepts_shared or state.uses_shared for state in states):
         return cluster
+
     is_needed = is_in_use(cluster, facts) or any(state.rollback_needs_shared for state in states)
     return replace(cluster, shared_login=SharedLogin(accepted=is_needed or bool(waiting), agents=waiting))
 
 
 def is_in_use(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Whether an agent uses the shared credential, or has not answered and may."""
+    """Return whether any agent uses the shared credential. An agent without facts may use it, and so counts too."""
     return any(
         host.name not in facts or facts[host.name].mesos.logins.uses_shared for host in cluster.with_role(Role.AGENT)
     )
 
 
 def ended(cluster: Cluster) -> Cluster:
-    """The cluster whose masters refuse the shared credential."""
+    """Return a copy of the cluster in which the masters refuse the shared credential."""
     return replace(cluster, shared_login=SharedLogin(accepted=False))
 
 
 def knows_logins(facts: Facts) -> bool:
-    """Whether a host's master is set up to read a file of logins."""
+    """Return whether the host's master reads a file of logins, which it needs for the agents' own credentials."""
     return bool(facts.mesos.master and "logins" in facts.mesos.master.flags)
 
 
 def _waiting(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[str]) -> frozenset[str]:
-    """The agents that need the shared credential, because a master may know no other."""
+    """Return the names of the agents that must use the shared credential, because some master may accept no other."""
     others = [facts.get(host.name) for host in cluster.with_role(Role.MASTER) if host.name not in updated]
     states = {host.name: facts[host.name].mesos.logins for host in cluster.with_role(Role.AGENT) if host.name in facts}
     if any(master and master.mesos.logins.accepts_shared and not knows_logins(master) for master in others):

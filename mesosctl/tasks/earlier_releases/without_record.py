@@ -1,4 +1,10 @@
-"""What releases without a record know about a cluster. They may keep changing it until an upgrade is finalized."""
+"""Completes the cluster record with what older releases of mesosctl have left on the servers.
+
+The cluster record is what the servers (the hosts of ZooKeeper, the masters and Marathon) remember about their cluster,
+such as its members and its revoked certificates. Older releases do not know the record, and they may go on changing the
+cluster until an upgrade is finalized. `tasks/record/` uses this module to infer their changes from the servers'
+configuration.
+"""
 
 from __future__ import annotations
 
@@ -15,13 +21,19 @@ from mesosctl.model.vault import Revocation, agent_principal, merge_revocations,
 from mesosctl.security import vault
 
 AUTHOR = Author(user="an earlier release of mesosctl")
+"""The author that the record shows for changes which this module has inferred."""
 
 
 def with_revocations(record: Record, servers: Iterable[Facts]) -> Record:
-    """The record with the revocations on the masters. A member that is revoked only there has been removed."""
+    """Return the record with the revocations that are stored on the masters added to it.
+
+    If a member's certificate is revoked on the masters but not in the record, an older release has removed that member.
+    It is then removed from the record too.
+    """
     revoked = merge_revocations(record.revoked, *(_revocations(server) for server in servers))
     if revoked == record.revoked:
         return record
+
     issued = unrevoked(record.issued, revoked)
     ended = {entry.holder.removeprefix(agent_principal("")) for entry in set(record.issued) - set(issued)}
     removed = [member for member in record.members if member.name in ended]
@@ -35,10 +47,11 @@ def with_revocations(record: Record, servers: Iterable[Facts]) -> Record:
 
 
 def with_members(record: Record, servers: Collection[Facts], listed: Collection[str]) -> Record:
-    """The record with the hosts that the servers are configured for, and that neither it nor the inventory knows.
+    """Return the record with the hosts added that only the servers' configuration files know.
 
-    `listed` has the inventory's names and addresses. A server that was down may name hosts that have left long ago, so
-    only those count that all of them name.
+    `listed` has the names and addresses in the inventory. Those hosts are not added, nor are any that the record knows.
+    A server that was down for a while may still list hosts that left long ago, so a host counts only if all servers of
+    a kind list it.
     """
     masters = [server for server in servers if "mesos-master" in server.mesos.installed]
     ensembles = [server.zookeeper.peers for server in servers if server.zookeeper.ours]
@@ -63,13 +76,18 @@ def with_members(record: Record, servers: Collection[Facts], listed: Collection[
 
 
 def certified_servers(state: ClusterState) -> set[str]:
-    """The addresses of the servers that a state folder has certificates for. Raises MesosctlError."""
+    """Return the addresses of the servers for which a state folder on the control machine has certificates.
+
+    Raises MesosctlError if the folder's vault, which holds the certificates, cannot be read.
+    """
     stored = vault.read(state)
     names = (certified.names for certified in stored.hosts.values()) if stored else ()
+    # Only a server's certificate includes "localhost". The server's address is the name just before that.
     return {own[max(own.index("localhost") - 1, 0)] for own in names if "localhost" in own}
 
 
 def _revocations(server: Facts) -> tuple[Revocation, ...]:
+    """Return the revocations that are stored on a server, or () if they are missing or malformed."""
     with suppress(ValueError, TypeError, LookupError):
         return vault.revocations(json.loads(server.record.seeds)["revoked"])
     return ()
@@ -78,6 +96,7 @@ def _revocations(server: Facts) -> tuple[Revocation, ...]:
 def _change(
     record: Record, member: Member, before: tuple[str, ...] = (), after: tuple[str, ...] = ()
 ) -> RecordedChange:
+    """Return the entry for the record's history that says how a member's roles have changed."""
     return RecordedChange(
         revision=record.revision + 1,
         name=member.name,
@@ -89,5 +108,6 @@ def _change(
 
 
 def _common(lists: Iterable[Iterable[str]]) -> set[str]:
+    """Return the addresses that are in all the lists, or an empty set if there are no lists."""
     sets = [set(addresses) for addresses in lists]
     return set.intersection(*sets) if sets else set()

@@ -1,5 +1,6 @@
-"""Who can reach the cluster's ports.
+"""Manages the rules for the cluster's ports in the hosts' firewalls, firewalld and ufw.
 
-`rules` derives a host's rules from `tasks/ports.py`. `opening` adds them before the services start, and `closing`
-removes obsolete ones at the end of a run. `exposure` and `open_cluster` warn about ports that are open to too many.
+`rules` derives a host's rules from the ports in `tasks/ports.py`. `opening` adds them before the services start, and
+`closing` removes obsolete ones at the end of a run. `exposure` and `open_cluster` warn about ports that too many
+machines can reach.
 """

@@ -1,6 +1,7 @@
-"""Removes those of our firewall rules that the cluster no longer needs.
+"""Removes the firewall rules that mesosctl has added and that the cluster no longer needs.
 
-This happens last: a ZooKeeper server that leaves has to be reachable until the others have restarted without it.
+This happens at the end of a run, because a ZooKeeper server that leaves the cluster has to stay reachable until the
+others have restarted without it. The module `opening` adds the rules.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ TITLE = "Obsolete firewall rules"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the command that removes the host's obsolete rules, or nothing if it has none."""
     obsolete = rules.obsolete(cluster, host, facts)
     if not obsolete:
         return []

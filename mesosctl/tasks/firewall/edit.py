@@ -1,4 +1,8 @@
-"""Shell programs that call the functions of edit.sh."""
+"""Builds the shell programs that check, add and remove rules of firewalld and ufw on a host.
+
+The shell functions are in `edit.sh`, next to this file. The modules `opening` and `closing` use the programs in their
+commands.
+"""
 
 from __future__ import annotations
 
@@ -11,9 +15,14 @@ from mesosctl.resources.program import without_comments
 
 
 def program(function: str, rules: Iterable[FirewallRule]) -> str:
-    """Calls a function once for each store and zone, however many rules there are."""
+    """Return a shell program that calls one function of edit.sh, such as `add_rules`, on the given rules.
+
+    The function is called once for each combination of zone and store, with all the rules that belong there. A store is
+    ufw, or firewalld's runtime or permanent configuration.
+    """
     groups: dict[tuple[str, str], list[str]] = {}
     for rule in rules:
         groups.setdefault((rule.store, rule.zone), []).append(f"{rule.ports},{rule.source}")
+
     functions = without_comments(importlib.resources.files("mesosctl").joinpath("tasks/firewall/edit.sh").read_text())
     return functions + " &&\n".join(shlex.join((function, *place, *words)) for place, words in groups.items())

@@ -1,6 +1,7 @@
-"""Ports that are meant for the cluster only, but that a firewall's other rules open to everybody.
+"""Finds ports that are meant only for the cluster, but that a host's firewall opens to everybody.
 
-The stock zone of the RHEL family is one case: its service `cockpit` has Prometheus' port.
+The cause is always a rule that mesosctl did not add. For example, the default zone of the RHEL family allows the
+service `cockpit`, whose port is also that of Prometheus. `mesosctl check` reports these ports.
 """
 
 from __future__ import annotations
@@ -17,14 +18,17 @@ from mesosctl.tasks.ports import Port
 
 
 class FirewallGap(NamedTuple):
-    """TCP ports that everybody may connect to."""
+    """A firewall setting that lets everybody connect to a TCP port, or to a range of ports."""
 
     span: str
     """`9090` or `9000-9099`."""
     description: str
+    """The setting, in words for the operator."""
     remedy: str
+    """How the operator can remove the setting."""
 
     def includes(self, port: Port) -> bool:
+        """Return whether this gap opens the port, or any part of it if it is a range."""
         first, _, last = self.span.partition("-")
         if not f"{first}{last}".isdigit():
             return False
@@ -32,15 +36,21 @@ class FirewallGap(NamedTuple):
 
 
 class ExposedPort(NamedTuple):
+    """A port of the cluster, and the firewall setting that opens it to everybody."""
+
     port: Port
     gap: FirewallGap
 
 
 def exposures(cluster: Cluster, host: Host, facts: Facts) -> Iterator[ExposedPort]:
-    """sshd's port is the operator's matter, and so is a zone that accepts everything."""
+    """Yield each port of the host that everybody can reach although only the cluster should.
+
+    The SSH port is not reported, and neither is a zone that accepts all traffic. Both are the operator's decision.
+    """
     zones = rules.zones_of_host(host, facts)
     gaps = [gap for zone in zones for gap in _gaps_of_zone(zone, facts.firewall)]
     gaps += _gaps_of_rules(facts.firewall, zones)
+
     for port in ports.incoming(cluster, host):
         if port.number == host.sshd_port or rules.is_public(cluster, host, port):
             continue
@@ -49,6 +59,7 @@ def exposures(cluster: Cluster, host: Host, facts: Facts) -> Iterator[ExposedPor
 
 
 def _gaps_of_zone(zone: Zone, firewall: FirewallFacts) -> Iterator[FirewallGap]:
+    """Yield a gap for each TCP port that a firewalld zone opens, by a service or directly."""
     place = f"in firewalld's zone {zone.name}"
     remove = f"run `firewall-cmd --zone={zone.name} --remove-{{}}` with and without --permanent"
     for service, span in firewall.service_ports:
@@ -60,7 +71,10 @@ def _gaps_of_zone(zone: Zone, firewall: FirewallFacts) -> Iterator[FirewallGap]:
 
 
 def _gaps_of_rules(firewall: FirewallFacts, zones: list[Zone]) -> Iterator[FirewallGap]:
-    """Without our own rules, which `bootstrap` removes once they are no longer needed."""
+    """Yield a gap for each ufw rule, and each rich rule in these firewalld zones, that admits any source address.
+
+    The rules that mesosctl has added are left out, because `bootstrap` removes them once they are no longer needed.
+    """
     zone_names = {zone.name for zone in zones}
     for rule in sorted(firewall.present - firewall.denied - set(firewall.added)):
         if rule.source not in (ANY_IPV4, ANY_IPV6):

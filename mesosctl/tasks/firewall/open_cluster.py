@@ -1,4 +1,7 @@
-"""Says who can run commands as root in a cluster without passwords, wherever one is about to be made."""
+"""Builds the warning that is shown before a cluster without passwords is set up.
+
+In such a cluster, anyone who can connect to certain ports can run commands as root on its hosts.
+"""
 
 from __future__ import annotations
 
@@ -9,9 +12,10 @@ from mesosctl.tasks.mesos.service import RUN_COMMANDS
 
 
 def warning(cluster: Cluster, *, is_new: bool) -> str:
-    """The risk and the way out, or "" if no commands can be run without a password.
+    """Return the warning with its remedy, or "" if nobody can run commands without a password.
 
-    `is_new`: nothing is installed yet, so the inventory alone decides.
+    `is_new` says that nothing is installed yet. The remedy is then to edit the inventory, rather than to run `mesosctl
+    secure`.
     """
     ports = open_ports(cluster).get(RUN_COMMANDS)
     if not ports:

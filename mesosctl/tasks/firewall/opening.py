@@ -1,7 +1,7 @@
-"""Opens the cluster's ports in a firewall that is already active. It never enables one, and never reloads one.
+"""Opens the cluster's ports in a host's firewall (firewalld or ufw), if that is already active.
 
-This happens before any service is configured, so a host that joins is let in before it connects. `closing` removes
-rules.
+It never enables a firewall, and never reloads one. The rules are added before any service is configured, so that a new
+host is admitted by the others before it connects to them. The module `closing` removes obsolete rules.
 """
 
 from __future__ import annotations
@@ -16,15 +16,22 @@ TITLE = "Firewall"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the commands that report problems with the host's firewall, and add its missing rules.
+
+    If firewalld does not respond, the first command fails. Other problems are only shown as notes.
+    """
     firewall, commands = facts.firewall, list[Resource]()
     messages = [f"{problem}; {fix}" for problem, fix in problems(cluster, host, facts)]
     if firewall.firewalld_error and messages:
         commands.append(Command(name="firewalld answers", check="false", apply=f"echo {sh(messages[0])}; false"))
+
     if firewall.added or messages:
-        # It changes nothing itself: it shows the problems, and lets `reset` remove what is on record.
+        # This command changes nothing when it is applied. It prints the problems, and it lets `mesosctl reset` remove
+        # the rules that mesosctl has added.
         notes = "; ".join(f"echo {sh(f'note: {message}')}" for message in messages)
         revert = edit.program("remove_rules", firewall.added) if firewall.added else ""
         commands.append(Command(name="firewall rules", check=notes or ":", apply=":", revert=revert))
+
     if missing := rules.missing(cluster, host, facts):
         name = f"{firewall.active}: open {rules.summary(missing)}"
         check, apply = edit.program("has_rules", missing), edit.program("add_rules", missing)
@@ -33,10 +40,11 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def problems(cluster: Cluster, host: Host, facts: Facts) -> list[tuple[str, str]]:
-    """What keeps a managed firewall from getting its rules, each with its fix."""
+    """Return a (problem, fix) pair for everything that keeps mesosctl from adding rules to the host's firewall."""
     firewall = facts.firewall
     if not rules.is_managed(cluster) or not firewall.active:
         return []
+
     obstacles = []
     if firewall.firewalld_error:
         fix = "see `systemctl status firewalld`, or set `firewall: unmanaged`"

@@ -1,4 +1,11 @@
-"""The rules that a host's firewall needs for the cluster, and how they differ from those that it has."""
+"""Computes the firewall rules that a host needs for the cluster, and compares them with those that it has.
+
+`tasks/ports.py` lists the ports of each host. A "public" port is opened to everybody. Any other port is opened only to
+its "callers", the hosts of the cluster that connect to it. Both ufw and firewalld are supported. firewalld needs each
+rule twice: in its runtime configuration and in its permanent one.
+
+This module changes nothing. `opening` and `closing` turn its results into commands.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +21,7 @@ from mesosctl.tasks import components, ports
 from mesosctl.tasks.ports import Port
 
 _SHOWN = 4
+"""How many source addresses a summary lists for a port before it says "and N more"."""
 
 
 def is_managed(cluster: Cluster) -> bool:
@@ -21,7 +29,11 @@ def is_managed(cluster: Cluster) -> bool:
 
 
 def is_public(cluster: Cluster, host: Host, port: Port) -> bool:
-    """Whether everybody may connect. A service that accepts changes without a password is left to the cluster."""
+    """Return whether the port should be open to everybody.
+
+    That applies to ports for users, unless the service behind the port accepts changes without a password. Only the
+    cluster's own hosts may reach such a service.
+    """
     services = (component for component in components.of(host) if component.service == port.program)
     return port.for_users and not any(component.open_to_all(cluster, host) for component in services)
 
@@ -32,22 +44,29 @@ def _hosts_with(cluster: Cluster, roles: frozenset[Role]) -> tuple[Host, ...]:
 
 
 def _callers(cluster: Cluster, host: Host, port: Port) -> list[Host]:
+    """Return the other hosts that connect to this port of the host."""
     return [other for other in _hosts_with(cluster, port.callers) if other.name != host.name]
 
 
 def variables(cluster: Cluster) -> dict[str, str]:
-    """The shell variables that `facts/firewall.sh` reads."""
+    """Return the shell variables that `facts/firewall.sh` reads when it gathers a host's facts."""
     return {"firewall": "1" if is_managed(cluster) else ""}
 
 
 def unresolved(cluster: Cluster, host: Host) -> list[str]:
-    """The callers whose IP addresses nobody knows. Firewalls take no names."""
+    """Return the names of the host's callers whose IP addresses are unknown.
+
+    These cannot get a rule, because firewalls do not accept host names.
+    """
     roles = frozenset(role for port in ports.incoming(cluster, host) for role in port.callers)
     return [other.ip for other in _hosts_with(cluster, roles) if other.name != host.name and not is_address(other.ip)]
 
 
 def addresses(cluster: Cluster, caller: Host) -> list[str]:
-    """The IP addresses of another host, spelled as the firewalls list them."""
+    """Return the IP addresses from which a caller may connect, in the notation in which firewalls list them.
+
+    Loopback addresses and those in the inventory's `lost_hosts` are left out.
+    """
     texts = (caller.ip, *(caller.place.further_ips if caller.place else ()))
     lost = {ipaddress.ip_address(text) for text in cluster.lost_hosts}
     parsed = (ipaddress.ip_address(text.partition("%")[0]) for text in texts if is_address(text))
@@ -55,10 +74,11 @@ def addresses(cluster: Cluster, caller: Host) -> list[str]:
 
 
 def needed(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
-    """The rules for the firewalls that are active on a host."""
+    """Return the rules that the host's active firewalls need, or [] if mesosctl does not manage firewalls."""
     firewall, rules = facts.firewall, list[FirewallRule]()
     if not is_managed(cluster) or not firewall.active:
         return []
+
     own_zones = zones_of_host(host, facts)
     for port in ports.incoming(cluster, host):
         callers = [text for other in _callers(cluster, host, port) for text in addresses(cluster, other)]
@@ -70,6 +90,7 @@ def needed(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
 
 
 def _for_ufw(port: Port, callers: list[str], firewall: FirewallFacts, *, public: bool) -> list[FirewallRule]:
+    """Return the ufw rules that open a port to everybody if it is public, or else to the callers' addresses."""
     everybody = [ANY_IPV4, ANY_IPV6] if firewall.ufw_ipv6 else [ANY_IPV4]
     sources = everybody if public else callers
     return [FirewallRule(UFW, "-", port.span, source) for source in sources]
@@ -78,7 +99,12 @@ def _for_ufw(port: Port, callers: list[str], firewall: FirewallFacts, *, public:
 def _for_firewalld(
     port: Port, callers: list[str], firewall: FirewallFacts, own_zones: list[Zone], *, public: bool
 ) -> list[FirewallRule]:
-    """A public port is open to everybody in the host's zones, but a caller may belong to another zone."""
+    """Return the runtime and permanent firewalld rules that open a port.
+
+    A public port is opened to everybody in `own_zones`, the zones of the host's interfaces. firewalld may assign a
+    caller to another zone by its address, so that caller still needs a rule there. A zone that accepts all traffic gets
+    no rules.
+    """
     open_zones = own_zones if public else []
     openings = [(zone, source) for zone in open_zones for source in (ANY_IPV4, ANY_IPV6)]
     for source in callers:
@@ -96,7 +122,10 @@ def missing(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
 
 
 def missing_for(caller: Host, cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
-    """The missing rules that keep another host out now."""
+    """Return the rules that `host` lacks and that `caller` needs in order to connect to it right now.
+
+    firewalld's permanent rules are ignored, because they take effect only at its next reload.
+    """
     sources = {ANY_IPV4, ANY_IPV6, *addresses(cluster, caller)}
     spans = {port.span for port in ports.incoming(cluster, host) if port.callers & caller.roles}
     rules = (rule for rule in missing(cluster, host, facts) if rule.store != PERMANENT)
@@ -104,19 +133,24 @@ def missing_for(caller: Host, cluster: Cluster, host: Host, facts: Facts) -> lis
 
 
 def obsolete(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
-    """Our rules that an active firewall no longer needs. A name that does not resolve now may be any of them."""
+    """Return the rules that mesosctl has added to an active firewall, and that are no longer needed.
+
+    Returns [] while the name of any caller does not resolve, because any of the rules might be for that caller.
+    """
     firewall = facts.firewall
     if not is_managed(cluster) or not firewall.added or unresolved(cluster, host):
         return []
+
     current = set(needed(cluster, host, facts))
     active = (rule for rule in firewall.added if (firewall.ufw if rule.store == UFW else firewall.zones))
     return [rule for rule in active if rule not in current]
 
 
 def zones_of_host(host: Host, facts: Facts) -> list[Zone]:
-    """The zones of the interfaces that have the host's `address`."""
+    """Return the firewalld zones of the network interfaces on which the cluster reaches this host."""
     firewall = facts.firewall
-    # A loopback address says nothing about the interface.
+    # Use the interface that has the host's address. If that is unknown or the loopback interface, any interface except
+    # Docker's may be the one.
     devices = {firewall.devices.get(host.ip, "lo")} - {"lo"} or set(firewall.devices.values()) - {"lo", "docker0"}
     bound = {device: zone.name for zone in firewall.zones for device in zone.interfaces}
     zone_names = {bound.get(device, firewall.default_zone) for device in devices} or {firewall.default_zone}
@@ -124,7 +158,11 @@ def zones_of_host(host: Host, facts: Facts) -> list[Zone]:
 
 
 def _zones_of(address: str, zones: Iterable[Zone], own_zones: list[Zone]) -> Iterator[Zone]:
-    """The zones that may decide on a connection from an address: a zone's sources take precedence over interfaces."""
+    """Yield the firewalld zones that may handle a connection from an address.
+
+    A zone whose sources include the address takes precedence over `own_zones`, the zones of the host's interfaces. If
+    it is unknown whether a zone's sources match, that zone is yielded as well.
+    """
     is_bound = False
     for zone in zones:
         matches = [_contains(source, address) for source in zone.sources]
@@ -136,7 +174,10 @@ def _zones_of(address: str, zones: Iterable[Zone], own_zones: list[Zone]) -> Ite
 
 
 def _contains(source: str, address: str) -> bool | None:
-    """None for an ipset or a MAC address, which may or may not match."""
+    """Return whether a source of a firewalld zone includes the address.
+
+    Returns None if the source is an ipset or a MAC address, which may or may not match.
+    """
     try:
         return ipaddress.ip_address(address) in ipaddress.ip_network(source, strict=False)
     except ValueError:
@@ -144,7 +185,7 @@ def _contains(source: str, address: str) -> bool | None:
 
 
 def summary(rules: Iterable[FirewallRule]) -> str:
-    """`5050, 8080 for everybody; 2181 for 10.0.0.2, 10.0.0.3`."""
+    """Return a line such as `5050, 8080 for everybody; 2181 for 10.0.0.2, 10.0.0.3`."""
     sources: dict[str, dict[str, None]] = {}
     for rule in rules:
         sources.setdefault(rule.ports, {})["everybody" if rule.source in (ANY_IPV4, ANY_IPV6) else rule.source] = None
