@@ -42,8 +42,13 @@ def resources(cluster: Cluster, facts: Facts) -> list[File]:
         return []
 
     content = json.dumps({**settings, "bip": f"{network[1]}/{network.prefixlen}"}, indent=2) + "\n"
-    shared = bool(settings)  # it may have the password of a proxy
-    return [File(path=DAEMON_JSON, content=content, mode="0600" if shared else "0644", secret=shared)]
+    # The operator's own settings may include the password of a proxy.
+    has_other_settings = bool(settings)
+    return [
+        File(
+            path=DAEMON_JSON, content=content, mode="0600" if has_other_settings else "0644", secret=has_other_settings
+        )
+    ]
 
 
 def replacement(cluster: Cluster, facts: Facts) -> IPv4Network | None:
@@ -58,9 +63,9 @@ def replacement(cluster: Cluster, facts: Facts) -> IPv4Network | None:
     if not hidden(cluster, facts):
         return None
 
-    needed = _needed(cluster, facts)
-    unused = [pool for pool in POOLS if not any(address in pool for address in needed)]
-    return _first_free(unused, _routes(facts)) or _first_free(unused, _links(facts))
+    needed_addresses = _needed(cluster, facts)
+    harmless_pools = [pool for pool in POOLS if not any(address in pool for address in needed_addresses)]
+    return _first_free(harmless_pools, _routes(facts)) or _first_free(harmless_pools, _links(facts))
 
 
 def hidden(cluster: Cluster, facts: Facts) -> dict[IPv4Network, list[str]]:
@@ -68,12 +73,12 @@ def hidden(cluster: Cluster, facts: Facts) -> dict[IPv4Network, list[str]]:
 
     If the engine is not running, this predicts what happens when it starts and mesosctl does not choose the network.
     """
-    needed, routes = _needed(cluster, facts), _routes(facts)
+    needed_addresses, routes = _needed(cluster, facts), _routes(facts)
     hidden_by: dict[IPv4Network, list[str]] = {}
     for network in _networks(facts):
         # A more specific route takes precedence over that of the bridge, so its addresses stay reachable.
         narrower = [route.network for route in routes if route.network.prefixlen > network.prefixlen]
-        for address, name in needed.items():
+        for address, name in needed_addresses.items():
             if address in network and not any(address in subnet for subnet in narrower):
                 hidden_by.setdefault(network, []).append(name)
     return hidden_by
@@ -121,8 +126,8 @@ def _links(facts: Facts) -> list[IpRoute]:
 def _needed(cluster: Cluster, facts: Facts) -> dict[IPv4Address, str]:
     """Return the addresses of other machines that a host has to reach, each with a description for messages."""
     needed = {address: str(address) for address in facts.network.peers} | dict(_declared(cluster))
-    for own in filter(None, map(ipv4, facts.network.addresses)):
-        needed.pop(own, None)
+    for own_address in filter(None, map(ipv4, facts.network.addresses)):
+        needed.pop(own_address, None)
     return needed
 
 

@@ -33,8 +33,8 @@ def strays(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the agent's running containers that no longer have a task."""
     agent = cluster.agent(host)
     # Ask Docker only if dockerd runs, because a request to its socket would start a stopped engine.
-    ask = "! grep -qs ^dockerd /proc/[0-9]*/comm || stray_containers 2>/dev/null"
-    return f"docker={sh(agent.flags.get('docker', 'docker'))} {functions(agent.work_dir)}{ask}"
+    list_strays = "! grep -qs ^dockerd /proc/[0-9]*/comm || stray_containers 2>/dev/null"
+    return f"docker={sh(agent.flags.get('docker', 'docker'))} {functions(agent.work_dir)}{list_strays}"
 
 
 @functools.cache

@@ -25,8 +25,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
     On a host that is not an agent, they only remove the live-restore setup that mesosctl may have made earlier.
     """
-    of_engine = _of_agent(cluster, facts) if host.has(Role.AGENT) else []
-    return [*of_engine, *live_restore.resources(cluster, host, facts)]
+    engine_resources = _of_agent(cluster, facts) if host.has(Role.AGENT) else []
+    return [*engine_resources, *live_restore.resources(cluster, host, facts)]
 
 
 def _of_agent(cluster: Cluster, facts: Facts) -> list[Resource]:
@@ -35,21 +35,23 @@ def _of_agent(cluster: Cluster, facts: Facts) -> list[Resource]:
     If the inventory has `docker.source: none`, mesosctl does not manage the engine, and only the registry mirrors and
     the certificates of registries are returned.
     """
-    of_registries = [*registries.mirrors(cluster, facts), *registries.authorities(cluster, facts)]
+    registry_resources = [*registries.mirrors(cluster, facts), *registries.authorities(cluster, facts)]
     if source(cluster, facts) == "none":
-        return of_registries
+        return registry_resources
 
-    desired: list[Resource] = [*bridge.resources(cluster, facts), *of_registries]
-    if text := found_engine(cluster, facts):
-        desired.append(Command(name="existing Docker engine", check=f"echo {sh(f'note: {text}')}", apply=":"))
+    desired: list[Resource] = [*bridge.resources(cluster, facts), *registry_resources]
+    if note := found_engine(cluster, facts):
+        desired.append(Command(name="existing Docker engine", check=f"echo {sh(f'note: {note}')}", apply=":"))
 
-    names = packages(origin(cluster, facts), facts)
-    if names and facts.package_manager:
+    package_names = packages(origin(cluster, facts), facts)
+    if package_names and facts.package_manager:
         # Installing the package starts the engine. So it may be installed early, together with other packages, only if
         # no repository and no settings have to be in place first.
-        early = origin(cluster, facts) == "os" and not desired
+        may_go_early = origin(cluster, facts) == "os" and not desired
         proxy = environment(cluster)
-        desired.append(Packages(names=names, manager=facts.package_manager, proxy=proxy, may_go_early=early))
+        desired.append(
+            Packages(names=package_names, manager=facts.package_manager, proxy=proxy, may_go_early=may_go_early)
+        )
 
     # The service is not restarted here. When the proxy changes, the component `proxy` restarts it.
     engine = facts.docker_engine
@@ -60,14 +62,14 @@ def _of_agent(cluster: Cluster, facts: Facts) -> list[Resource]:
 
 def found_engine(cluster: Cluster, facts: Facts) -> str:
     """Return a note about an installed engine that mesosctl would not have chosen, or "" if there is no such engine."""
-    wanted, engine = source(cluster, facts), facts.docker_engine
-    if origin(cluster, facts) == wanted:
+    desired_source, engine = source(cluster, facts), facts.docker_engine
+    if origin(cluster, facts) == desired_source:
         return ""
 
     text = f"uses the existing Docker engine: {engine.description}"
-    if cluster.docker.source == "auto" or (wanted, engine.package) == ("docker", "docker-ce"):
+    if cluster.docker.source == "auto" or (desired_source, engine.package) == ("docker", "docker-ce"):
         return text
-    return f"{text}. To use the one of docker.source ({wanted}), remove it first"
+    return f"{text}. To use the one of docker.source ({desired_source}), remove it first"
 
 
 def packages(origin: str, facts: Facts) -> tuple[str, ...]:

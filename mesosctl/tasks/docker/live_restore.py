@@ -57,16 +57,16 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     engine = facts.docker_engine
     if not _is_wanted(cluster, host, facts):
         return _removal(facts)
-    if mistake := daemon_json.mistake(engine.settings):
-        note = f"note: live-restore stays as it is, because {engine.config} is not valid: {mistake}"
+    if syntax_error := daemon_json.mistake(engine.settings):
+        note = f"note: live-restore stays as it is, because {engine.config} is not valid: {syntax_error}"
         return [Command(name=_name(engine), check=f"echo {sh(note)}", apply=":")]
 
-    head = _head(engine)
+    preamble = _head(engine)
     setting = FileCommand(
         name=_name(engine),
-        check=f"{head}is_settled_for_good",
-        apply=f"{head}turn_on_for_good",
-        revert=f"{head}remove_own_setting",
+        check=f"{preamble}is_settled_for_good",
+        apply=f"{preamble}turn_on_for_good",
+        revert=f"{preamble}remove_own_setting",
         revert_if=f"[ -e {RECORD} ]",
     )
     return [*_at_shutdown(facts), setting]

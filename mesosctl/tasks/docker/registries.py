@@ -40,11 +40,11 @@ Docker reads every `.crt` file in that folder at each pull, so the operator's ow
 
 def authorities(cluster: Cluster, facts: Facts) -> list[Resource]:
     """Return a file of CA certificates for each registry, and revert the files that are no longer in the inventory."""
-    wanted = _certificates(cluster)
-    recorded = filter(re.compile(AUTHORITY.format("[^/]+")).fullmatch, sorted(facts.ownership.paths))
+    pem_by_path = _certificates(cluster)
+    managed_paths = filter(re.compile(AUTHORITY.format("[^/]+")).fullmatch, sorted(facts.ownership.paths))
     return [
-        *(File(path=path, content=pem) for path, pem in wanted.items()),
-        *(FileReverted(path=path) for path in recorded if path not in wanted),
+        *(File(path=path, content=pem) for path, pem in pem_by_path.items()),
+        *(FileReverted(path=path) for path in managed_paths if path not in pem_by_path),
     ]
 
 
@@ -59,8 +59,8 @@ def _certificates(cluster: Cluster) -> dict[str, str]:
 
     # With containerd's image store, the default since Docker 29, a mirror is verified with the CAs of Docker Hub. So
     # the mirrors' CAs are added to those.
-    for_hub = (HUB, *(urlsplit(mirror).netloc for mirror in cluster.docker.mirrors))
-    if trusted := dict.fromkeys(pems[registry] for registry in for_hub if registry in pems):
+    hub_and_mirrors = (HUB, *(urlsplit(mirror).netloc for mirror in cluster.docker.mirrors))
+    if trusted := dict.fromkeys(pems[registry] for registry in hub_and_mirrors if registry in pems):
         pems[HUB] = "".join(trusted)
 
     return {AUTHORITY.format(registry): pem for registry, pem in pems.items()}
@@ -75,9 +75,11 @@ def untrusted_for_tokens(cluster: Cluster, engine: DockerFacts) -> list[str]:
     if not re.match(r"29\.[0-4]\.", engine.version):
         return []
 
-    in_system = "".join(cluster.proxy.authorities)
+    system_certificates = "".join(cluster.proxy.authorities)
     files = cluster.docker.authorities
-    return [registry for registry, text in files.items() if formats.extract_certificates(text) not in in_system]
+    return [
+        registry for registry, text in files.items() if formats.extract_certificates(text) not in system_certificates
+    ]
 
 
 def mirrors(cluster: Cluster, facts: Facts) -> list[Resource]:
@@ -94,20 +96,20 @@ def mirrors(cluster: Cluster, facts: Facts) -> list[Resource]:
     with_bridge = [] if source(cluster, facts) == "none" else bridge.resources(cluster, facts)
     text = with_bridge[0].content if with_bridge else engine.settings or ""
 
-    head = (
+    preamble = (
         f"service={sh(engine.service)} docker={sh(engine.client or 'docker')} config={sh(engine.config)}\n"
         f"{restart.functions()}{_functions()}"
     )
-    wanted = _variables(text, declared, engine.own_mirrors or ())
+    apply_variables = _variables(text, declared, engine.own_mirrors or ())
     # `mesosctl reset` removes the live-restore setting before it removes the mirrors.
-    undone = _variables(live_restore.without_own_setting(engine, text), (), engine.own_mirrors or ())
+    revert_variables = _variables(live_restore.without_own_setting(engine, text), (), engine.own_mirrors or ())
 
-    what = f"registry mirrors {', '.join(declared)}" if declared else "removal of registry mirrors"
+    subject = f"registry mirrors {', '.join(declared)}" if declared else "removal of registry mirrors"
     command = FileCommand(
-        name=f"{what} in {engine.config}",
-        check=f"{head}{wanted}has_mirrors",
-        apply=f"{head}{wanted}set_mirrors",
-        revert=f"{head}{undone}set_mirrors",
+        name=f"{subject} in {engine.config}",
+        check=f"{preamble}{apply_variables}has_mirrors",
+        apply=f"{preamble}{apply_variables}set_mirrors",
+        revert=f"{preamble}{revert_variables}set_mirrors",
         revert_if='[ -e "$S/docker-mirrors" ]',
     )
     return [command]
@@ -116,8 +118,8 @@ def mirrors(cluster: Cluster, facts: Facts) -> list[Resource]:
 def refusals(cluster: Cluster, host: str, facts: Facts) -> Iterator[Problem]:
     """Yield a problem for each reason why the host's registry mirrors cannot be changed."""
     engine = facts.docker_engine
-    if (cluster.docker.mirrors or engine.own_mirrors is not None) and (mistake := _unreadable(engine)):
-        what = f"the registry mirrors cannot be changed, because {engine.config} is not valid: {mistake}"
+    if (cluster.docker.mirrors or engine.own_mirrors is not None) and (settings_error := _unreadable(engine)):
+        what = f"the registry mirrors cannot be changed, because {engine.config} is not valid: {settings_error}"
         yield Problem("docker-mirrors", (host,), what, "repair that file; Docker would not start again with it")
 
     if cluster.docker.mirrors and engine.has_mirror_flag:
@@ -127,8 +129,8 @@ def refusals(cluster: Cluster, host: str, facts: Facts) -> Iterator[Problem]:
 
 def _unreadable(engine: DockerFacts) -> str:
     """Return what is wrong with daemon.json or with its list of mirrors, or "" if both are valid."""
-    if mistake := daemon_json.mistake(engine.settings):
-        return mistake
+    if syntax_error := daemon_json.mistake(engine.settings):
+        return syntax_error
     listed = daemon_json.parse(engine.settings).get(SETTING) or []
     is_list = isinstance(listed, list) and all(isinstance(address, str) for address in listed)
     return "" if is_list else f"{SETTING} is not a list of addresses"
@@ -141,27 +143,27 @@ def _variables(text: str, declared: Sequence[str], recorded: Sequence[str]) -> s
     those that it has added earlier. The declared mirrors are listed before the operator's own.
     """
     settings = daemon_json.parse(text)
-    present: list[str] = settings.get(SETTING) or []
-    operators = [address for address in present if address not in recorded]
-    known = {address.rstrip("/") for address in operators}
-    own = [address for address in declared if address not in known]
-    listed = [*own, *operators]
+    current_mirrors: list[str] = settings.get(SETTING) or []
+    operator_mirrors = [address for address in current_mirrors if address not in recorded]
+    operator_urls = {address.rstrip("/") for address in operator_mirrors}
+    own_mirrors = [address for address in declared if address not in operator_urls]
+    all_mirrors = [*own_mirrors, *operator_mirrors]
 
     def formatted(values: dict[str, object]) -> str:
         return json.dumps(values, indent=2) + "\n" if values else ""
 
-    to_reload = formatted(settings | {SETTING: listed})
-    if listed == present:
+    to_reload = formatted(settings | {SETTING: all_mirrors})
+    if all_mirrors == current_mirrors:
         after = text
-    elif listed:
+    elif all_mirrors:
         after = to_reload
     else:
         after = formatted({key: value for key, value in settings.items() if key != SETTING})
 
-    in_effect = "".join(dict.fromkeys(f"{address.rstrip('/')}/ " for address in listed))
+    in_effect = "".join(dict.fromkeys(f"{address.rstrip('/')}/ " for address in all_mirrors))
     variables = {
         "before": _digest(text),
-        "own": " ".join(own),
+        "own": " ".join(own_mirrors),
         "in_effect": in_effect,
         "to_reload": to_reload,
         "after": after,

@@ -73,9 +73,9 @@ def origin(cluster: Cluster, facts: Facts) -> str:
     The values are those of `choose_engine_source`, and also `other`: an engine that mesosctl did not install, and that
     is not the distribution's package either.
     """
-    wanted, engine = source(cluster, facts), facts.docker_engine
-    if wanted == "none" or not engine.path:
-        return wanted
+    desired_source, engine = source(cluster, facts), facts.docker_engine
+    if desired_source == "none" or not engine.path:
+        return desired_source
     if engine.package and engine.package == own_package(facts):
         return "os"
     return "docker" if engine.package == "docker-ce" and engine.ours else "other"
@@ -83,11 +83,11 @@ def origin(cluster: Cluster, facts: Facts) -> str:
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that add Docker's repository, or that revert its file if the host does not need it."""
-    wanted = host.has(Role.AGENT) and origin(cluster, facts) == "docker" and not existing(cluster, facts)
+    needs_repository = host.has(Role.AGENT) and origin(cluster, facts) == "docker" and not existing(cluster, facts)
     if facts.package_manager == "apt":
-        return _apt(cluster, facts) if wanted else [FileReverted(path=SOURCES, notify=("apt-lists",))]
+        return _apt(cluster, facts) if needs_repository else [FileReverted(path=SOURCES, notify=("apt-lists",))]
     if facts.package_manager in ("dnf", "yum"):
-        if not wanted:
+        if not needs_repository:
             return [FileReverted(path=REPO)]
         return [_yum(cluster, facts), *_notes_on_outdated_folder(cluster, facts)]
     return []

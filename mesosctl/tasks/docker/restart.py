@@ -43,65 +43,65 @@ def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
         ready=f"{sh(client)} version >/dev/null",
     )
 
-    head = f"service={sh(engine.service)} docker={sh(client)} config={sh(engine.config)}\n{functions()}"
-    settled = AroundRestart(
-        name="containers after the restart of Docker", check=f'{head}[ ! -e "$R" ]', apply=f"{head}settle"
+    preamble = f"service={sh(engine.service)} docker={sh(client)} config={sh(engine.config)}\n{functions()}"
+    wait_for_containers = AroundRestart(
+        name="containers after the restart of Docker", check=f'{preamble}[ ! -e "$R" ]', apply=f"{preamble}settle"
     )
-    restart = _with_tasks(service, facts, head + containers.functions(agent_dir)) if agent_dir else [service]
+    restart = _with_tasks(service, facts, preamble + containers.functions(agent_dir)) if agent_dir else [service]
 
     # A stopped engine has no containers to protect. But if an earlier run restarted it and did not see it come up, that
     # run's clean-up is still due.
     if not engine.running:
-        return [*restart, settled] if engine.restarting else [service]
+        return [*restart, wait_for_containers] if engine.restarting else [service]
 
-    answers = Obstacle(
+    must_respond = Obstacle(
         name="Docker is not responding, and its containers would be stopped",
-        check=f"{head}! due || answers",
+        check=f"{preamble}! due || answers",
         apply="echo 'see its log'; false",
     )
-    kept = "containers other than tasks" if agent_dir else "containers"
-    return [answers, *_before(engine, head, kept=kept), *restart, settled]
+    survivors = "containers other than tasks" if agent_dir else "containers"
+    return [must_respond, *_before(engine, preamble, kept=survivors), *restart, wait_for_containers]
 
 
-def _with_tasks(service: Service, facts: Facts, head: str) -> list[Resource]:
+def _with_tasks(service: Service, facts: Facts, preamble: str) -> list[Resource]:
     """Return the restart of Docker, between the two steps that replace the agent's Docker tasks.
 
     The first step stops the agent, if mesosctl manages its service. The second stops the tasks' old containers, and
     starts the agent again.
     """
     is_ours = AGENT in facts.mesos.installed and AGENT not in facts.mesos.strangers
-    head += f"manager={facts.init} agent={AGENT if is_ours else ''}\n{containers.script('tasks_restart.sh')}"
+    preamble += f"manager={facts.init} agent={AGENT if is_ours else ''}\n{containers.script('tasks_restart.sh')}"
     return [
-        AroundRestart(name=TASKS_RESTART, check=f"{head}! due || tasks_held", apply=f"{head}hold_tasks"),
+        AroundRestart(name=TASKS_RESTART, check=f"{preamble}! due || tasks_held", apply=f"{preamble}hold_tasks"),
         service,
-        AroundRestart(name=TASKS_RELEASED, check=f'{head}[ ! -e "$T" ]', apply=f"{head}release_tasks"),
+        AroundRestart(name=TASKS_RELEASED, check=f'{preamble}[ ! -e "$T" ]', apply=f"{preamble}release_tasks"),
     ]
 
 
-def _before(engine: DockerFacts, head: str, *, kept: str) -> list[Resource]:
+def _before(engine: DockerFacts, preamble: str, *, kept: str) -> list[Resource]:
     """Return the resource that runs just before the restart, if one is needed.
 
     Normally it turns live-restore on. If daemon.json is not valid, it blocks the restart instead. If live-restore
     cannot be turned on, it only tells the operator which containers will stop. `kept` describes, for the output, the
     containers that keep running.
     """
-    if broken := daemon_json.mistake(engine.settings):
-        name = f"{engine.config} is not valid ({broken}), and Docker would not start again"
-        return [Obstacle(name=name, check=f"{head}! due", apply="echo 'repair that file first'; false")]
+    if syntax_error := daemon_json.mistake(engine.settings):
+        name = f"{engine.config} is not valid ({syntax_error}), and Docker would not start again"
+        return [Obstacle(name=name, check=f"{preamble}! due", apply="echo 'repair that file first'; false")]
 
     reason = why_containers_end(engine)
     if not reason:
         keep = AroundRestart(
             name=f"live-restore while Docker restarts, so that {kept} keep running",
-            check=f'{head}! due || {{ live_restore true && {{ [ "$w" = 0 ] || prepared; }}; }}',
-            apply=f"{head}keep_containers",
+            check=f'{preamble}! due || {{ live_restore true && {{ [ "$w" = 0 ] || prepared; }}; }}',
+            apply=f"{preamble}keep_containers",
         )
         return [keep]
 
     if not engine.containers:
         return []
     name = f"containers that will stop when Docker restarts, because {reason}: {', '.join(engine.containers)}"
-    return [AroundRestart(name=name, check=f'{head}[ "$w" = 1 ] || ! due', apply=":")]
+    return [AroundRestart(name=name, check=f'{preamble}[ "$w" = 1 ] || ! due', apply=":")]
 
 
 def why_containers_end(engine: DockerFacts) -> str:

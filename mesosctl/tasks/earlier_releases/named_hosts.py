@@ -29,12 +29,14 @@ def works_by_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
     # `host.entry` is the name in the inventory, and `facts.hostname` is the machine's own host name. If neither
     # resolves, that proves nothing, because the name server may be down.
     lookups = facts.network.lookups
-    of_entry, of_machine = lookups.get(host.entry, ()), lookups.get(facts.hostname, ())
-    is_peer = host.has(Role.ZOOKEEPER) and len(cluster.with_role(Role.ZOOKEEPER)) > 1
-    if is_loopback(host.entry) or (is_peer and any(map(is_loopback, of_entry))):
+    entry_addresses, hostname_addresses = lookups.get(host.entry, ()), lookups.get(facts.hostname, ())
+    has_zookeeper_peers = host.has(Role.ZOOKEEPER) and len(cluster.with_role(Role.ZOOKEEPER)) > 1
+    if is_loopback(host.entry) or (has_zookeeper_peers and any(map(is_loopback, entry_addresses))):
         return False
 
-    advertises_nothing_useful = any(map(is_loopback, of_machine)) or bool(of_entry and not of_machine)
+    advertises_nothing_useful = any(map(is_loopback, hostname_addresses)) or bool(
+        entry_addresses and not hostname_addresses
+    )
     return not (advertises_nothing_useful and _advertises_its_host_name(cluster, host))
 
 
@@ -57,13 +59,13 @@ def _is_configured_by_name(host: Host, facts: Facts) -> bool:
     Later releases write the host's IP address into its identity file (see `tasks/identity.py`). The earliest releases
     wrote no such file, so without one it is enough that the host has enabled services.
     """
-    former = own_addresses(facts)
-    if is_address(host.entry) or any(map(is_address, former)):
+    recorded_addresses = own_addresses(facts)
+    if is_address(host.entry) or any(map(is_address, recorded_addresses)):
         return False
-    return host.entry in former if facts.identity.record else bool(facts.enabled)
+    return host.entry in recorded_addresses if facts.identity.record else bool(facts.enabled)
 
 
 def _advertises_its_host_name(cluster: Cluster, host: Host) -> bool:
     """Return whether the host runs a master or an agent for which the inventory sets no address flag."""
-    programs = {Role.MASTER: cluster.mesos.master.flags, Role.AGENT: cluster.agent(host).flags}
-    return any(host.has(role) and _ADDRESS_FLAGS.isdisjoint(flags) for role, flags in programs.items())
+    flags_by_role = {Role.MASTER: cluster.mesos.master.flags, Role.AGENT: cluster.agent(host).flags}
+    return any(host.has(role) and _ADDRESS_FLAGS.isdisjoint(flags) for role, flags in flags_by_role.items())

@@ -25,13 +25,13 @@ def keep_while_needed(cluster: Cluster, facts: Mapping[str, Facts], updated: Col
     if not logins.agents_have_own(cluster):
         return cluster
 
-    waiting = _waiting(cluster, facts, updated)
-    states = [host_facts.mesos.logins for host_facts in facts.values()]
-    if not any(state.accepts_shared or state.uses_shared for state in states):
+    waiting_agents = _waiting(cluster, facts, updated)
+    login_states = [host_facts.mesos.logins for host_facts in facts.values()]
+    if not any(state.accepts_shared or state.uses_shared for state in login_states):
         return cluster
 
-    is_needed = is_in_use(cluster, facts) or any(state.rollback_needs_shared for state in states)
-    return replace(cluster, shared_login=SharedLogin(accepted=is_needed or bool(waiting), agents=waiting))
+    is_needed = is_in_use(cluster, facts) or any(state.rollback_needs_shared for state in login_states)
+    return replace(cluster, shared_login=SharedLogin(accepted=is_needed or bool(waiting_agents), agents=waiting_agents))
 
 
 def is_in_use(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
@@ -53,8 +53,14 @@ def knows_logins(facts: Facts) -> bool:
 
 def _waiting(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[str]) -> frozenset[str]:
     """Return the names of the agents that must use the shared credential, because some master may accept no other."""
-    others = [facts.get(host.name) for host in cluster.with_role(Role.MASTER) if host.name not in updated]
+    skipped_masters = [facts.get(host.name) for host in cluster.with_role(Role.MASTER) if host.name not in updated]
     states = {host.name: facts[host.name].mesos.logins for host in cluster.with_role(Role.AGENT) if host.name in facts}
-    if any(master and master.mesos.logins.accepts_shared and not knows_logins(master) for master in others):
+
+    old_master_remains = any(
+        master and master.mesos.logins.accepts_shared and not knows_logins(master) for master in skipped_masters
+    )
+    if old_master_remains:
         return frozenset(name for name, state in states.items() if not state.uses_own)
-    return frozenset(name for name, state in states.items() if state.uses_shared and None in others)
+
+    # A master without facts may be an old one, so no agent gives up the shared credential yet.
+    return frozenset(name for name, state in states.items() if state.uses_shared and None in skipped_masters)

@@ -35,8 +35,8 @@ def with_revocations(record: Record, servers: Iterable[Facts]) -> Record:
         return record
 
     issued = unrevoked(record.issued, revoked)
-    ended = {entry.holder.removeprefix(agent_principal("")) for entry in set(record.issued) - set(issued)}
-    removed = [member for member in record.members if member.name in ended]
+    revoked_names = {entry.holder.removeprefix(agent_principal("")) for entry in set(record.issued) - set(issued)}
+    removed = [member for member in record.members if member.name in revoked_names]
     return replace(
         record,
         members=tuple(member for member in record.members if member not in removed),
@@ -55,24 +55,22 @@ def with_members(record: Record, servers: Collection[Facts], listed: Collection[
     """
     masters = [server for server in servers if "mesos-master" in server.mesos.installed]
     ensembles = [server.zookeeper.peers for server in servers if server.zookeeper.ours]
-    ids = [{peer.address.strip("[]"): str(number) for number, peer in peers.items()} for peers in ensembles]
-    configured = {
+    zookeeper_ids = [{peer.address.strip("[]"): str(number) for number, peer in peers.items()} for peers in ensembles]
+    addresses_by_role = {
         Role.AGENT: _common(master.identity.agents for master in masters),
         Role.MASTER: _common(master.mesos.masters for master in masters),
-        Role.ZOOKEEPER: _common(ids),
+        Role.ZOOKEEPER: _common(zookeeper_ids),
     }
+
     known = {*listed, *record.roles, *record.other_addresses, *(change.address for change in record.changes)}
-    found = [
-        Member(
-            name=address,
-            address=address,
-            roles=tuple(str(role) for role in configured if address in configured[role]),
-            settings={"zookeeper_id": ids[0][address]} if address in configured[Role.ZOOKEEPER] else {},
-        )
-        for address in sorted(set().union(*configured.values()) - known)
-    ]
-    changes = [_change(record, member, after=member.roles) for member in found if record.revision]
-    return replace(record, members=by_address((*record.members, *found)), changes=(*record.changes, *changes))
+    new_members: list[Member] = []
+    for address in sorted(set().union(*addresses_by_role.values()) - known):
+        roles = tuple(str(role) for role in addresses_by_role if address in addresses_by_role[role])
+        settings = {"zookeeper_id": zookeeper_ids[0][address]} if address in addresses_by_role[Role.ZOOKEEPER] else {}
+        new_members.append(Member(name=address, address=address, roles=roles, settings=settings))
+
+    changes = [_change(record, member, after=member.roles) for member in new_members if record.revision]
+    return replace(record, members=by_address((*record.members, *new_members)), changes=(*record.changes, *changes))
 
 
 def certified_servers(state: ClusterState) -> set[str]:
@@ -81,9 +79,11 @@ def certified_servers(state: ClusterState) -> set[str]:
     Raises MesosctlError if the folder's vault, which holds the certificates, cannot be read.
     """
     stored = vault.read(state)
-    names = (certified.names for certified in stored.hosts.values()) if stored else ()
+    name_lists = (certified.names for certified in stored.hosts.values()) if stored else ()
     # Only a server's certificate includes "localhost". The server's address is the name just before that.
-    return {own[max(own.index("localhost") - 1, 0)] for own in names if "localhost" in own}
+    return {
+        host_names[max(host_names.index("localhost") - 1, 0)] for host_names in name_lists if "localhost" in host_names
+    }
 
 
 def _revocations(server: Facts) -> tuple[Revocation, ...]:

@@ -81,11 +81,11 @@ def needed(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
 
     own_zones = zones_of_host(host, facts)
     for port in ports.incoming(cluster, host):
-        callers = [text for other in _callers(cluster, host, port) for text in addresses(cluster, other)]
+        caller_addresses = [address for other in _callers(cluster, host, port) for address in addresses(cluster, other)]
         public = is_public(cluster, host, port)
         if firewall.ufw:
-            rules += _for_ufw(port, callers, firewall, public=public)
-        rules += _for_firewalld(port, callers, firewall, own_zones, public=public)
+            rules += _for_ufw(port, caller_addresses, firewall, public=public)
+        rules += _for_firewalld(port, caller_addresses, firewall, own_zones, public=public)
     return list(dict.fromkeys(rules))
 
 
@@ -109,12 +109,12 @@ def _for_firewalld(
     openings = [(zone, source) for zone in open_zones for source in (ANY_IPV4, ANY_IPV6)]
     for source in callers:
         openings += [(zone, source) for zone in _zones_of(source, firewall.zones, own_zones) if zone not in open_zones]
-    return [
-        FirewallRule(store, zone.name, port.span, source)
-        for zone, source in openings
-        if not zone.accepts_all
-        for store in (RUNTIME, PERMANENT)
-    ]
+
+    rules: list[FirewallRule] = []
+    for zone, source in openings:
+        if not zone.accepts_all:
+            rules += [FirewallRule(store, zone.name, port.span, source) for store in (RUNTIME, PERMANENT)]
+    return rules
 
 
 def missing(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
@@ -141,9 +141,9 @@ def obsolete(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
     if not is_managed(cluster) or not firewall.added or unresolved(cluster, host):
         return []
 
-    current = set(needed(cluster, host, facts))
-    active = (rule for rule in firewall.added if (firewall.ufw if rule.store == UFW else firewall.zones))
-    return [rule for rule in active if rule not in current]
+    needed_rules = set(needed(cluster, host, facts))
+    active_rules = (rule for rule in firewall.added if (firewall.ufw if rule.store == UFW else firewall.zones))
+    return [rule for rule in active_rules if rule not in needed_rules]
 
 
 def zones_of_host(host: Host, facts: Facts) -> list[Zone]:
@@ -152,8 +152,8 @@ def zones_of_host(host: Host, facts: Facts) -> list[Zone]:
     # Use the interface that has the host's address. If that is unknown or the loopback interface, any interface except
     # Docker's may be the one.
     devices = {firewall.devices.get(host.ip, "lo")} - {"lo"} or set(firewall.devices.values()) - {"lo", "docker0"}
-    bound = {device: zone.name for zone in firewall.zones for device in zone.interfaces}
-    zone_names = {bound.get(device, firewall.default_zone) for device in devices} or {firewall.default_zone}
+    zone_by_device = {device: zone.name for zone in firewall.zones for device in zone.interfaces}
+    zone_names = {zone_by_device.get(device, firewall.default_zone) for device in devices} or {firewall.default_zone}
     return [zone for zone in firewall.zones if zone.name in zone_names]
 
 
@@ -186,14 +186,19 @@ def _contains(source: str, address: str) -> bool | None:
 
 def summary(rules: Iterable[FirewallRule]) -> str:
     """Return a line such as `5050, 8080 for everybody; 2181 for 10.0.0.2, 10.0.0.3`."""
-    sources: dict[str, dict[str, None]] = {}
+    # The inner dicts serve as ordered sets.
+    sources_by_span: dict[str, dict[str, None]] = {}
     for rule in rules:
-        sources.setdefault(rule.ports, {})["everybody" if rule.source in (ANY_IPV4, ANY_IPV6) else rule.source] = None
-    groups: dict[tuple[str, ...], list[str]] = {}
-    for span, admitted in sources.items():
-        groups.setdefault(("everybody",) if "everybody" in admitted else tuple(admitted), []).append(span)
-    return "; ".join(
-        f"{', '.join(spans)} for {', '.join(admitted[:_SHOWN])}"
-        + (f" and {len(admitted) - _SHOWN} more" if len(admitted) > _SHOWN else "")
-        for admitted, spans in groups.items()
-    )
+        source = "everybody" if rule.source in (ANY_IPV4, ANY_IPV6) else rule.source
+        sources_by_span.setdefault(rule.ports, {})[source] = None
+
+    spans_by_sources: dict[tuple[str, ...], list[str]] = {}
+    for span, sources in sources_by_span.items():
+        admitted = ("everybody",) if "everybody" in sources else tuple(sources)
+        spans_by_sources.setdefault(admitted, []).append(span)
+
+    parts: list[str] = []
+    for admitted, spans in spans_by_sources.items():
+        remainder = f" and {len(admitted) - _SHOWN} more" if len(admitted) > _SHOWN else ""
+        parts.append(f"{', '.join(spans)} for {', '.join(admitted[:_SHOWN])}" + remainder)
+    return "; ".join(parts)
