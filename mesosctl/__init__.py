@@ -1,3 +1,7 @@
-"""mesosctl: the Mesos install guide as code."""
+"""mesosctl installs and operates clusters of ZooKeeper, Mesos and Marathon over SSH.
+
+It automates the steps of the Mesos install guide. `mesosctl.cli` is the command line, and `mesosctl.runtime` is the
+Mesos-compatible runtime that it installs on the hosts. docs/architecture.md describes the other packages.
+"""
 
 __version__ = "0.7.0"

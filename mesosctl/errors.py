@@ -9,7 +9,7 @@ from enum import IntEnum, StrEnum
 
 
 class ExitCode(IntEnum):
-    """Exit codes of commands. docs/reference/commands.md lists them; a test compares the two."""
+    """The exit codes of commands. A test checks that docs/reference/commands.md lists the same ones."""
 
     OK = 0
     FAILED = 1
@@ -18,7 +18,7 @@ class ExitCode(IntEnum):
     """`plan` (or another dry run) found changes that are not applied yet."""
     INVALID_INVENTORY = 3
     REFUSED = 4
-    """Refused before a host was touched: data would be lost, the cluster is locked, or the answer was no."""
+    """The command stopped before changing any host: data would be lost, the cluster is locked, or the user said no."""
     USAGE = 64
     """The command line is wrong (EX_USAGE of sysexits.h)."""
     INTERNAL = 70
@@ -30,10 +30,10 @@ class ExitCode(IntEnum):
 
 
 class Severity(StrEnum):
-    """How grave a problem is, in a cluster or in its inventory."""
+    """How serious a problem in a cluster or in its inventory is."""
 
     OK = "ok"
-    """Only in the results of `check`, which also says what it found in order."""
+    """Not a problem. Only `mesosctl check` uses it, because it also reports the checks that passed."""
     WARNING = "warning"
     """The cluster will work, or `bootstrap` will fix it, but the operator should know."""
     ERROR = "error"
@@ -43,8 +43,8 @@ class Severity(StrEnum):
 class MesosctlError(Exception):
     """An error that a user can understand and act on.
 
-    `what` happened, in one sentence; `where`: a host, a file with line and column, or a command; and `fix`: what to do
-    about it.
+    `what` says in one sentence what happened. `where` is a host, a command, or a file with line and column. `fix` says
+    what to do about it.
     """
 
     exit_code = ExitCode.FAILED
@@ -61,7 +61,7 @@ class MesosctlError(Exception):
 
 
 class InventoryError(MesosctlError):
-    """The inventory is not valid. Carries every problem that was found, not just the first."""
+    """The inventory is not valid. The error lists every problem that was found, not just the first."""
 
     exit_code = ExitCode.INVALID_INVENTORY
 
@@ -73,6 +73,6 @@ class RefusedError(MesosctlError):
 
 
 class UsageError(MesosctlError):
-    """The arguments are not valid together."""
+    """The command's arguments are invalid, or contradict each other."""
 
     exit_code = ExitCode.USAGE

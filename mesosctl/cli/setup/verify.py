@@ -1,9 +1,18 @@
-"""`mesosctl verify`: acceptance checks, on the screen, as JSON and as JUnit XML.
+"""The command `mesosctl verify`, which runs the acceptance checks and reports them as text, JSON or JUnit XML.
 
-The JSON document: {"cluster": name, "ok": bool, "counts": {"held": n, "broken": n, "not-applicable": n},
-"promises": [{"host": name or "cluster", "chapter": text, "test": name, "promise": text, "status": "held" | "broken" |
-"not-applicable", "message": text, "seconds": number, "details": text}], "failures": {NAME: {"cause": id,
-"message": text, "fix": text}}, "not_checked": [{"chapter": text, "reason": text, "hosts": [name]}]}.
+The checks themselves are in `mesosctl.verify`. A "finding" (`VerifyResult`) holds the results of all checks on one
+host, or on the cluster as a whole. Checks are grouped by the chapters of the install guide, and an `Omission` is a
+chapter that was not checked.
+
+In the JSON output a check is called a "promise". It is "held" if it passed, and "broken" if it failed:
+
+    {"cluster": name, "ok": bool,
+     "counts": {"held": n, "broken": n, "not-applicable": n},
+     "promises": [{"host": name or "cluster", "chapter": text, "test": name, "promise": text,
+                   "status": "held" | "broken" | "not-applicable", "message": text, "seconds": number,
+                   "details": text}],
+     "failures": {NAME: {"cause": id, "message": text, "fix": text}},
+     "not_checked": [{"chapter": text, "reason": text, "hosts": [name]}]}
 """
 
 from __future__ import annotations
@@ -46,10 +55,10 @@ WORDS = {PASSED: "passed", FAILED: "failed", NOT_APPLICABLE: "not applicable"}
 
 
 class VerifyCommand(click.Command):
-    """A command that leaves no earlier run's JUnit report in place, however early it stops."""
+    """A click command that overwrites the JUnit report of an earlier run, even if it stops before it has results."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        # This comes before the parser, which stops at the first mistyped option.
+        # Overwrite the report before parsing, because the parser stops at the first mistyped option.
         only_informs = ctx.resilient_parsing or not set(args).isdisjoint(ctx.help_option_names)
         if not only_informs and (junit := _find_junit_path(args)):
             write_unfinished_junit(junit, "verify stopped before it had results; see its output")
@@ -60,12 +69,13 @@ class VerifyCommand(click.Command):
             return super().invoke(ctx)
         except MesosctlError as error:
             if junit := ctx.params["junit"]:
-                # Further lines may quote the inventory, and with it a secret.
+                # Write only the first line of the error. Later lines may quote the inventory, including a secret.
                 write_unfinished_junit(junit, error.what.partition("\n")[0].removesuffix(":"))
             raise
 
 
 def _find_junit_path(arguments: Sequence[str]) -> Path | None:
+    """Return the value of --junit from the unparsed arguments, or None if there is none."""
     path = ""
     for argument, following in zip(arguments, [*arguments[1:], ""], strict=False):
         if argument == "--junit" and not following.startswith("-"):
@@ -130,7 +140,7 @@ def verify(
             "no check matches the selection", fix="widen --limit, --role or -k; mesosctl verify -v lists all"
         )
 
-    # The report comes first, because printing ends the command if nobody reads its output.
+    # Write the JUnit report before printing, because printing ends the command if its output is a closed pipe.
     name = session.cluster.name
     if junit:
         write_junit(junit, name, findings, omissions)
@@ -142,7 +152,10 @@ def verify(
 def _run_checks(
     session: Session, role: Role | None, words: str, folders: tuple[Path, ...]
 ) -> tuple[list[VerifyResult], list[Omission]]:
-    """Return the results in the inventory's order with the cluster's last, and what was not checked."""
+    """Run the selected checks with a progress bar, and return the findings and the chapters that were not checked.
+
+    The findings are in the inventory's order of hosts, and the one for the whole cluster comes last.
+    """
     from mesosctl.verify.run import Selection, run
 
     session.ask_for_logins()
@@ -162,8 +175,10 @@ def _run_checks(
     ) as progress:
         selection = Selection(hosts, role, words, folders)
         omissions = run(session.cluster, selection, parallel=session.options.parallel, tell=record_finding)
+
     if session.cluster.mesos.tls:
-        session.look_at_certificates()  # the checks have run in other processes
+        # The checks ran in other processes, so this one has not seen when the certificates expire.
+        session.look_at_certificates()
     return sorted(findings, key=lambda finding: order.get(finding.host, len(order))), omissions
 
 
@@ -179,7 +194,7 @@ def _document(cluster: str, omissions: Sequence[Omission], findings: Sequence[Ve
 
 
 def _show(cluster: str, omissions: Sequence[Omission], findings: Sequence[VerifyResult], *, verbose: bool) -> None:
-    """Prints the failed checks of each host, or all checks, then what was not checked, and the result."""
+    """Print each host's failed checks (all checks with `verbose`), what was not checked, and the overall result."""
     width = max(len(finding.host) for finding in findings)
     for finding in findings:
         _show_place(finding, width, verbose=verbose)
@@ -200,7 +215,7 @@ def _show(cluster: str, omissions: Sequence[Omission], findings: Sequence[Verify
 
 
 def _show_omissions(omissions: Sequence[Omission]) -> None:
-    """Print a line for each reason, with the chapters that it applies to."""
+    """Print a line for each reason why checks were left out, with the chapters that it applies to."""
     chapters_by_reason: dict[str, list[str]] = {}
     for omission in omissions:
         hosts = f" on {host_list(omission.hosts, 60)}" if omission.hosts else ""
@@ -213,6 +228,7 @@ def _show_omissions(omissions: Sequence[Omission]) -> None:
 
 
 def _show_place(finding: VerifyResult, width: int, *, verbose: bool) -> None:
+    """Print the summary line of one host or of the cluster, and under it the failed checks, or all with `verbose`."""
     counts = count_by_status([finding])
     said = f"{counts[PASSED]} of {counts[PASSED] + counts[FAILED]} checks passed"
     if finding.failure:
@@ -222,6 +238,7 @@ def _show_place(finding: VerifyResult, width: int, *, verbose: bool) -> None:
     echo(f"{finding.host:<{width}}  {said}")
     if finding.failure and finding.failure.fix:
         echo(f"{'':<{width}}  → {finding.failure.fix}")
+
     for check in finding.outcomes:
         if verbose or check.status == FAILED:
             tail = f": {printable(check.message)}" if check.message else ""

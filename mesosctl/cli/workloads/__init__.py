@@ -1,1 +1,1 @@
-"""Commands for what apps use, and for any request to the cluster's APIs."""
+"""The commands for the secrets and persistent volumes of apps, and `mesosctl api` for raw requests to the cluster."""

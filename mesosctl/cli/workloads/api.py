@@ -1,4 +1,8 @@
-"""`mesosctl api`: any request to the leading master or Marathon."""
+"""The command `mesosctl api`, which sends any HTTP request to the leading Mesos master or to Marathon.
+
+It works like curl, but finds the leader, and uses the cluster's CA and the user's credentials. The response is printed
+as it arrives, so event streams work too.
+"""
 
 from __future__ import annotations
 
@@ -58,6 +62,7 @@ def api(
         if dry_run:
             would(printable(f"send {call.method} {server.url}{call.target}"))
             return ExitCode.CHANGES_PENDING if call.changes else ExitCode.OK
+
         if call.changes:
             announce(connection)
         answer = server.open(call.method, call.target, call.body, call.headers, None)
@@ -68,7 +73,9 @@ def api(
                 escape=True,
                 err=True,
             )
+
         _print(answer, _pieces(answer, server.url))
+
     if answer.status >= 300:
         fixes = {401: "check the login: --user NAME", 307: f"it redirects to {answer.getheader('Location')}"}
         what = f"{call.method} {call.path}: {answer.status} {answer.reason}"
@@ -77,6 +84,7 @@ def api(
 
 
 def _body(data: str) -> bytes:
+    """Return the bytes that --data stands for: standard input for `-`, a file for `@FILE`, or else the text itself."""
     if data in ("-", "@-"):
         return sys.stdin.buffer.read()
     if not data.startswith("@"):
@@ -88,6 +96,7 @@ def _body(data: str) -> bytes:
 
 
 def _pieces(answer: http.client.HTTPResponse, url: str) -> Iterator[bytes]:
+    """Yield the body of a response as it arrives. Raises MesosctlError if the connection ends too early."""
     try:
         while piece := answer.read1(2**16):
             yield piece
@@ -98,14 +107,21 @@ def _pieces(answer: http.client.HTTPResponse, url: str) -> Iterator[bytes]:
 
 
 def _print(answer: http.client.HTTPResponse, pieces: Iterator[bytes]) -> None:
+    """Print the body of a response as it arrives.
+
+    A pipe or file gets the bytes unchanged. On a terminal, JSON is indented, control characters are made harmless, and
+    the output ends with a newline.
+    """
     if not sys.stdout.isatty():
         piece = b"\n"
         for piece in pieces:
             sys.stdout.buffer.write(piece)
             sys.stdout.buffer.flush()
-        if answer.status >= 300 and not piece.endswith(b"\n"):  # a CI log has the error right after the body
+        # In a CI log the error message follows the body directly, so start a new line for it.
+        if answer.status >= 300 and not piece.endswith(b"\n"):
             echo(err=True)
         return
+
     decoder, last = codecs.getincrementaldecoder("utf-8")("replace"), "\n"
     if answer.headers.get_content_subtype() == "json":
         pieces = _indented(pieces)
@@ -117,8 +133,10 @@ def _print(answer: http.client.HTTPResponse, pieces: Iterator[bytes]) -> None:
 
 
 def _indented(pieces: Iterator[bytes]) -> Iterator[bytes]:
+    """Yield the body indented if it is one JSON object or array, and otherwise yield its chunks unchanged."""
     body = next(pieces, b"")
-    if body.lstrip()[:1] in (b"{", b"["):  # the master's event stream has the same type, and begins with a number
+    # The master's endless event stream has the same content type, but it begins with a number.
+    if body.lstrip()[:1] in (b"{", b"["):
         body += b"".join(pieces)
         with suppress(ValueError):
             body = json.dumps(json.loads(body), indent=2, ensure_ascii=False).encode(errors="replace")

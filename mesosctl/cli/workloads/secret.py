@@ -1,4 +1,9 @@
-"""`mesosctl secret set`, `list`, `rollback` and `remove`: the secrets of apps."""
+"""The commands `mesosctl secret set`, `list`, `rollback` and `remove`.
+
+A secret is a value, such as a password, that Marathon stores encrypted and passes to the tasks of apps. Each command
+here parses its options, and hands an operation (`operations/apps/secrets.py`) and a view that prints it
+(`cli/output/secrets.py`) to `perform_on_marathon`.
+"""
 
 from __future__ import annotations
 
@@ -46,17 +51,21 @@ def set_(name: str, raw: bool, force: bool, dry_run: bool, connection: ClusterCo
     and the newline at its end; anything else is stored byte for byte. Running tasks keep the old value until they are
     restarted, and a restart that fails returns to it.
     """
-    if click.get_current_context().args:  # click's own message would repeat the value
+    # Reject extra arguments here, because click's own error message would repeat the secret value.
+    if click.get_current_context().args:
         raise UsageError("the value cannot be an argument, which other users can see", fix="pipe it to this command")
+
     name = checked_name(name)
     value = functools.cache(lambda: _value(name, raw=raw))
     if not sys.stdin.isatty():
-        value()  # a dry run checks it too
+        # Read piped input now, so that a dry run validates it too. A prompt appears only once the value is needed.
+        value()
     operation = SetSecret(name=name, value=value, force=force)
     return perform_on_marathon(operation, views.SetSecretView(connection, name), connection, dry_run=dry_run)
 
 
 def _value(name: str, *, raw: bool) -> bytes:
+    """Read the value from a prompt on a terminal, or else from standard input, and print any warnings about it."""
     source = io.BytesIO(_prompt(name).encode()) if sys.stdin.isatty() else sys.stdin.buffer
     value = read_value(source, raw=raw)
     for warning in value.warnings:
@@ -65,7 +74,7 @@ def _value(name: str, *, raw: bool) -> bytes:
 
 
 def _prompt(name: str) -> str:
-    """Asks twice, because a typing error cannot be seen later."""
+    """Ask for the value with hidden input. It is asked twice, because a stored value cannot be checked for typos."""
     return ask_secret(f"value of {name}", detail="(one line)", twice=True, fix="pipe it to this command")
 
 

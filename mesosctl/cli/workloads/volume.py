@@ -1,4 +1,12 @@
-"""`mesosctl volume`: persistent volumes, their data as tar files, and the agents' trash."""
+"""The commands `mesosctl volume list`, `export`, `import`, `restore` and `purge`, for the persistent volumes of apps.
+
+Agents can keep the volumes of destroyed apps in a trash for a while. `restore` and `purge` work on that trash, and
+`export` and `import` copy a volume to and from a tar file. The operations are in `operations/storage`, and
+`volume_views.py` prints them.
+
+An agent's "holdings" are its volumes and its trash. A "spare" is an extra copy of a volume that an unfinished move to
+another host has left behind.
+"""
 
 from __future__ import annotations
 
@@ -84,6 +92,7 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
     if volumes:
         rows = [_row(volume, spares.get(volume.id)) for volume in volumes]
         table([("HOST", "APP", "VOLUME", "STATE", "ID", "USED", "SIZE", "AGE", "PATH"), *rows])
+
     if spares:
         echo("A move is not finished. If its `remove` or `replace` has ended, run that again", err=True)
     if any(volume.is_over_size for volume in volumes):
@@ -102,12 +111,14 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
 
 
 def _loss(entry: DeletedEntry) -> str:
+    """Return the warning about a trashed volume that was deleted before its time, because its disk was too full."""
     age = duration(server_time.now() - entry.deleted)
     what = f"trashed volume {entry.entry} on {entry.host}"
     return printable(f"{entry.app or entry.id}: {what} was deleted early, {age} ago, because its disk was too full")
 
 
 def _row(volume: StoredVolume, spare: Spare | None) -> tuple[str, ...]:
+    """Return a volume's row for the table of `volume list`. `!` marks a volume that uses more than its size."""
     now = server_time.now()
     if volume.expires:
         state = f"{'waiting for its app' if volume.claim else 'trashed'}, {duration(volume.expires - now)} left"
@@ -115,6 +126,7 @@ def _row(volume: StoredVolume, spare: Spare | None) -> tuple[str, ...]:
         state = spare
     else:
         state = "in use" if volume.used_by else "live"
+
     names = (volume.host, volume.app or "-", volume.container_path or "-")
     age = duration(now - volume.since) if volume.since else "?"
     usage = f"{used(volume)}!" if volume.is_over_size else used(volume)
@@ -164,6 +176,7 @@ def export(
 
 
 def _binary_output() -> BinaryIO:
+    """Return standard output for writing a tar file. Raises UsageError if it is a terminal, or is used by --output."""
     if screen.is_aside:
         raise UsageError("standard output cannot carry both the volume and a document", fix="give a file, or omit -o")
     if sys.stdout.isatty():

@@ -1,4 +1,9 @@
-"""How `volume export`, `import`, `restore` and `purge` show their plans and outcomes."""
+"""The views of `mesosctl volume export`, `import`, `restore` and `purge`.
+
+A view prints an operation's plan and its outcome, and returns the fields of its JSON output (see `cli/view.py`). The
+operations themselves are in `operations/storage`. The "trash" is where agents keep the persistent volumes of destroyed
+apps for a while.
+"""
 
 from __future__ import annotations
 
@@ -31,10 +36,12 @@ from mesosctl.support.text import plural, printable
 
 @dataclass
 class VolumeExportView(ClusterView[ExportPlan, Transferred]):
+    """Shows the export of a volume to a tar file."""
+
     file: str
-    """As it was given."""
+    """The FILE argument as the user typed it, which may be `-`."""
     target: str
-    """Its name in messages."""
+    """The name of the destination in messages, such as "standard output"."""
 
     def show_plan(self, plan: ExportPlan, *, dry_run: bool) -> None:
         echo(f"  {described(plan.volume)} will be written to {self.target}")
@@ -62,9 +69,13 @@ class VolumeExportView(ClusterView[ExportPlan, Transferred]):
 
 @dataclass
 class VolumeImportView(ClusterView[ImportPlan, Transferred]):
+    """Shows the import of a tar file into a volume."""
+
     source: str
+    """The name of the tar file, or "standard input"."""
 
     def show_plan(self, plan: ImportPlan, *, dry_run: bool) -> None:
+        """Print which volume will be filled, what happens to its current contents, and whether its instance stops."""
         into = described(plan.volume) if plan.volume else f"{plan.app}: a new volume"
         echo(f"  {into} will be filled from {self.source}")
         if plan.orphan:
@@ -79,11 +90,13 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
             echo("  its instance will be stopped until that is done")
 
     def show_outcome(self, plan: ImportPlan, outcome: Transferred) -> None:
+        """Print warnings about the tar file, its size and checksum, and how to start the app if it is not running."""
         if not outcome.file.has_checksum:
             echo("warning: the file has no checksum, because `volume export` did not write it", err=True)
         if outcome.disarmed:
             what = "devices are left out, and set-user-ID and set-group-ID bits are cleared"
             echo(f"warning: {plural(outcome.disarmed, 'file')} changed: {what}", err=True)
+
         is_suspended = plan.volume is None or (plan.instance is not None and plan.instance.suspended)
         after = f". Next: mesosctl app scale {plan.app} N" if is_suspended else ""
         echo(f"Imported {_size_and_checksum(outcome)}{after}")
@@ -103,7 +116,13 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
 
 
 class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
+    """Shows how a volume in the trash is given back to an app."""
+
     def show_plan(self, plan: VolumeRestoration, *, dry_run: bool) -> None:
+        """Print where the trashed data will go: into an existing volume, or into the next one that the app gets.
+
+        Also list other trashed volumes that were waiting for that app, and now no longer will.
+        """
         owner = plan.app or plan.claim
         if plan.volume:
             echo(f"  {described(plan.entry)} will be moved to\n    {plan.volume.path}")
@@ -115,6 +134,7 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
                 echo(f"  until then it {TOO_FULL}")
             elif caveat := plan.entry.trash_caveat():
                 echo(f"  until then it will stay in the trash{caveat}")
+
         for entry in plan.unclaimed:
             fate = f"will stay in the trash{entry.trash_caveat()}" if entry.trash_keeps() else TOO_FULL
             echo(f"  {described(entry)} will no longer wait for it, and {fate}")
@@ -137,6 +157,8 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
 
 
 class PurgeView(ClusterView[PurgePlan, Outcome]):
+    """Shows the permanent deletion of volumes in the trash."""
+
     def show_plan(self, plan: PurgePlan, *, dry_run: bool) -> None:
         for entry in plan.entries:
             echo(volume_line(entry, deleted()))

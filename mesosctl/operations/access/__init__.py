@@ -1,1 +1,1 @@
-"""Who may log in to hosts and services: SSH keys, certificates, passwords and users."""
+"""The operations that control who may log in to hosts and services: SSH keys, certificates, passwords and users."""

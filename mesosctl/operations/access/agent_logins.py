@@ -1,4 +1,9 @@
-"""Changes to the masters' logins that other operations need: new agents, the shared credential, hosts that leave."""
+"""Helpers for operations that change which agents may register with the masters of a secured cluster.
+
+Each master reads the credentials that it accepts from a "logins" file. The file must be updated when an agent is added
+or removed, and when an upgrade ends the single credential that all agents shared in earlier releases. A `Step` is a
+unit of work that an operation applies to hosts.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +24,7 @@ STAGE = Stage("logins", "Logins that the masters accept", ())
 
 
 def step(cluster: Cluster) -> Step:
-    """Write the logins of this state of the cluster to the masters that read any. Nothing restarts."""
+    """Return the step that writes the logins file of `cluster` to the masters that read one. No service restarts."""
 
     def resources(_: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return logins.resources(cluster, host, facts) if shared_login.knows_logins(facts) else []
@@ -28,22 +33,34 @@ def step(cluster: Cluster) -> Step:
 
 
 def masters_to_tell(context: ClusterReader) -> list[Host]:
-    """The masters outside `--limit` that would refuse an agent which this run gives its first credential."""
+    """Return the masters outside `--limit` whose logins file must be updated too.
+
+    They would otherwise refuse an agent that gets its first credential in this run. The result is empty if there is no
+    such agent.
+    """
     cluster, facts, selected = context.cluster, context.facts, {host.name for host in context.limit.hosts}
     agents = [host for host in cluster.with_role(Role.AGENT) if host.name in selected and host.name in facts]
     if not logins.agents_have_own(cluster) or all(_has_credential(cluster, host, facts[host.name]) for host in agents):
         return []
+
     outside = [host for host in cluster.with_role(Role.MASTER) if host.name in facts.keys() - selected]
     return [host for host in outside if shared_login.knows_logins(facts[host.name])]
 
 
 def _has_credential(cluster: Cluster, host: Host, facts: Facts) -> bool:
-    """A copy of another host has that one's credential, and is configured with that one's name."""
+    """Return whether an agent already has its own credential.
+
+    A clone of another host has the original's credential. It is recognised by the original's name in its configuration.
+    """
     return facts.mesos.logins.uses_own and facts.mesos.agent_hostname in (None, agent_hostname(cluster, host))
 
 
 def ending_shared(context: ClusterReader) -> list[Step]:
-    """The step with which a finalized upgrade ends the agents' shared credential, unless an agent may still need it."""
+    """Return the step that makes the masters stop accepting the credential that all agents used to share.
+
+    It runs when an upgrade is finalized. The result is empty if no master accepts that credential, if `--limit` leaves
+    hosts out, or if an agent may still need it.
+    """
     cluster, facts = context.cluster, context.facts
     is_accepted = any(host_facts.mesos.logins.accepts_shared for host_facts in facts.values())
     if (
@@ -58,17 +75,20 @@ def ending_shared(context: ClusterReader) -> list[Step]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Revoked:
-    """What ends when a host leaves a secured cluster."""
+    """The secrets that are revoked when a host leaves a secured cluster."""
 
     credential: str
-    """The principal of its agent; "" if it had none of its own."""
+    """The principal (user name) of the host's agent, or "" if the agent had no credential of its own."""
     certificate: bool
+    """Whether the host's certificate is revoked, which needs a Mesos that supports logins files."""
     needs_rotation: bool
-    """The host has had secrets that are valid elsewhere, and only a rotation ends those."""
+    """Whether the host knew secrets that other hosts use too. Only `mesosctl secure --rotate` invalidates those."""
 
 
 def revoked_with(cluster: Cluster, host: Host) -> Revoked | None:
-    """None if the cluster is not secured, or the host has none of its secrets."""
+    """Return what is revoked when `host` leaves, or None if the cluster is not secured or the host has no
+    certificate.
+    """
     vault = cluster.vault
     if not (vault and vault.certified(host.name)):
         return None

@@ -1,6 +1,11 @@
-"""Decides which of the keys that servers present become trusted, for `hosts trust` and an interactive `bootstrap`.
+"""Decides which SSH host keys to trust, for `mesosctl hosts trust` and for an interactive `mesosctl bootstrap`.
 
-This is not an `Operation`: the runner logs in to the hosts first, which needs their keys.
+`plan_trust` asks the hosts and their bastions for their keys, and returns a `TrustPlan` with a verdict on each key. The
+caller lets the operator confirm the new fingerprints, and then applies the plan, which stores the keys in the cluster's
+own known_hosts file.
+
+This is not an `Operation` like other commands, because the runner of operations begins by logging in to the hosts,
+which requires their keys to be trusted already.
 """
 
 from __future__ import annotations
@@ -19,16 +24,22 @@ from mesosctl.transport.host_key_scan import HostKeyScan, State, not_stored, sca
 
 
 class KeyVerdict(Enum):
+    """What to do with the key that a server has presented."""
+
     KEPT = auto()
     """The inventory or the cluster's known_hosts already has the key."""
     COPIED = auto()
-    """The user or the system trusts the key. The cluster needs its own copy, because the nodes get those."""
+    """The user's or the system's known_hosts has the key. It is copied, because the hosts get the cluster's own
+    file.
+    """
     NEW = auto()
+    """No key is stored for the server, so this one will be stored."""
     REPLACED = auto()
-    """The key has changed, and the operator has named the host or the new fingerprint."""
+    """The key has changed, and the operator has allowed that with --replace or --expect."""
     CHANGED = auto()
+    """The key has changed and may not be replaced, so the server is not trusted."""
     UNEXPECTED = auto()
-    """The operator has given other fingerprints for the host."""
+    """The key has none of the fingerprints that the operator gave for this host with --expect."""
     UNREACHABLE = auto()
 
 
@@ -37,7 +48,7 @@ class KeyDecision:
     server: HostKeyScan
     verdict: KeyVerdict
     is_expected: bool
-    """The operator has given this key's fingerprint, and so has already confirmed it."""
+    """Whether the operator gave this key's fingerprint with --expect, which counts as a confirmation."""
 
     @property
     def is_trusted(self) -> bool:
@@ -47,6 +58,8 @@ class KeyDecision:
 
 @dataclass(frozen=True, slots=True)
 class TrustPlan:
+    """The decisions on the keys of all scanned servers. Nothing is stored until `apply` is called."""
+
     cluster: DeclaredCluster
     decisions: Sequence[KeyDecision]
 
@@ -72,7 +85,7 @@ class TrustPlan:
         return [decision.server for decision in self._with(verdict)]
 
     def apply(self) -> None:
-        """Raises MesosctlError if the cluster's known_hosts cannot be written."""
+        """Store the keys in the cluster's known_hosts. Raises MesosctlError if the file cannot be written."""
         if self.to_store:
             store(self.cluster, [decision.server for decision in self.to_store])
 
@@ -83,12 +96,15 @@ class TrustPlan:
 def plan_trust(
     cluster: DeclaredCluster, hosts: Sequence[Host], *, replace: Collection[str] = (), expect: Iterable[str] = ()
 ) -> TrustPlan:
-    """Ask the hosts and their bastions for their keys, and decide on each. Nothing is stored.
+    """Ask the hosts and their bastions for their keys, and decide on each key. Nothing is stored.
 
-    `replace` and `expect` are the values of the options of `hosts trust`. Raises UsageError.
+    `replace` has the values of --replace: hosts whose changed keys may be replaced. `expect` has those of --expect,
+    each `HOST=SHA256:…`. Raises UsageError if a value is malformed, refers to a host that was not scanned, or would
+    replace a key that the inventory pins.
     """
     fingerprints = _fingerprints_by_host(expect)
     scans = scan(cluster, hosts)
+
     replace = _names_to_replace(replace, scans)
     _require_scanned("--expect", fingerprints, scans)
     for server in scans:
@@ -96,6 +112,7 @@ def plan_trust(
             raise UsageError(
                 f"--replace: the key of {server.host} is pinned in the inventory", fix="correct host_keys there"
             )
+
     missing = {server.host for server in not_stored(cluster, scans)}
     decisions = []
     for server in scans:
@@ -111,7 +128,10 @@ def plan_trust(
 
 
 def hosts_without_keys(cluster: DeclaredCluster, selected: Sequence[Host]) -> list[Host]:
-    """The hosts that the cluster has no key for, of those that a run on the `selected` ones logs in to."""
+    """Return the hosts that a run on `selected` would contact, and for which the cluster has no stored key.
+
+    Besides the selected hosts, a run always contacts the servers (ZooKeeper, masters and Marathon).
+    """
     contacted = {host.name for host in (*selected, *servers(cluster))}
     return [host for host in cluster.hosts if host.name in contacted and not host.host_keys]
 
@@ -129,7 +149,11 @@ def _verdict(server: HostKeyScan, *, may_replace: bool, is_stored: bool) -> KeyV
 
 
 def _names_to_replace(values: Iterable[str], scans: Sequence[HostKeyScan]) -> set[str]:
-    """Each value is a list of hosts and ranges, separated by commas. A range may have gaps."""
+    """Return the scanned servers that the values of --replace refer to.
+
+    Each value is a comma-separated list of hosts and ranges. A range may include hosts that do not exist, but raises
+    UsageError if it matches none.
+    """
     scanned = {server.host for server in scans}
     names: set[str] = set()
     for word in (word.strip() for value in values for word in value.split(",")):
@@ -141,7 +165,7 @@ def _names_to_replace(values: Iterable[str], scans: Sequence[HostKeyScan]) -> se
 
 
 def _hosts_in_range(word: str) -> list[str]:
-    """The range is written as in an inventory, or as messages print it: `h1-h3`."""
+    """Return the host names in a range, which is written as in an inventory, or as `h1-h3` like in messages."""
     if ends := re.fullmatch(r"(?P<head>.*?)(?P<first>\d+)(?P<tail>\D*)-(?P=head)(?P<last>\d+)(?P=tail)", word):
         word = f"{ends['head']}[{ends['first']}:{ends['last']}]{ends['tail']}"
     try:
@@ -151,6 +175,7 @@ def _hosts_in_range(word: str) -> list[str]:
 
 
 def _fingerprints_by_host(expect: Iterable[str]) -> Mapping[str, set[str]]:
+    """Return the fingerprints that the values of --expect give for each host. Raises UsageError for a malformed one."""
     fingerprints: dict[str, set[str]] = {}
     for text in expect:
         name, _, fingerprint = text.partition("=")

@@ -1,4 +1,11 @@
-"""Installs, replaces and removes the cluster's SSH keys without locking anybody out. `key_files` has their files."""
+"""The operations behind `mesosctl keys push`, `rotate` and `revoke`, which manage a cluster's SSH keys.
+
+A cluster has two kinds of keys. With the "operator's key", a control machine logs in to the hosts; each control machine
+has its own. The "nodes' key" is the one that the masters hold, and all operators share it.
+
+To avoid locking anybody out, a new key is first "staged": it is installed next to the old one and tested by logging in.
+Only then is it "adopted", and the old one removed. `key_files` manages the key files on this machine.
+"""
 
 from __future__ import annotations
 
@@ -26,17 +33,23 @@ from mesosctl.tasks.ssh.keys import key_of, own_resources, remaining_operators, 
 
 ACCESS = tasks.stage("access")
 NO_WAY_IN = ("authentication", "passphrase")
-"""Causes of a failed login that a key or a password can solve."""
+"""The causes of a failed login which mean that no usable key or password was available."""
 
 Resources = Callable[[Cluster, Host, Facts], Sequence[Resource]]
 
 
 def _with_all_accounts(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources that install the keys for root and the login user, and delete revoked keys in all
+    accounts.
+    """
     return [*own_resources(cluster, host, facts), *accounts.without_revoked(cluster, is_thorough=True)]
 
 
 def _without_colleagues(resources: Resources) -> Resources:
-    """Whoever takes access away must not pass a colleague's key on from the servers to an account elsewhere."""
+    """Wrap a resource function so that it does not install the keys of other operators.
+
+    A run normally copies their keys from the servers to the other hosts. A run that takes access away must not do that.
+    """
 
     def narrowed(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
         return resources(_alone(cluster), host, facts)
@@ -50,17 +63,27 @@ def _alone(cluster: Cluster) -> Cluster:
 
 
 def _only_removals(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources that delete revoked keys in all accounts, without installing any key."""
     return [*remaining_operators(cluster, host, facts), *accounts.without_revoked(cluster, is_thorough=True)]
 
 
 PUSH_STEPS = [Step(ACCESS, _with_all_accounts)]
 REPLACEMENT_STEPS = [Step(ACCESS, _without_colleagues(_with_all_accounts))]
 TRIAL_STEPS = [Step(ACCESS, _without_colleagues(own_resources))]
-"""They leave the other accounts alone: a file there that cannot be changed must not keep old keys in use."""
+"""The steps that install staged keys for a test login.
+
+They touch only root and the login user. An unwritable file in another account would otherwise stop the rotation, and
+keep the old keys in use.
+"""
 REMOVAL_STEPS = [Step(ACCESS, _only_removals)]
 
 
 class PushKeys(Operation[Plan, Outcome]):
+    """Installs the cluster's keys on the hosts, and creates them first if there are none.
+
+    If this machine's operator's key came with an import or has been revoked, the machine gets a new key of its own.
+    """
+
     action = "keys push"
 
     def plan(self, context: ClusterReader) -> Plan:
@@ -72,6 +95,7 @@ class PushKeys(Operation[Plan, Outcome]):
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         if not _replaces_key(context):
             return Outcome(report=_install(context, key_files.ensure(context.cluster), PUSH_STEPS, release_locks=True))
+
         report = _install_and_try(context, key_files.stage_own(context.cluster))
         if not report.failed:
             key_files.adopt_own(context.cluster)
@@ -79,12 +103,18 @@ class PushKeys(Operation[Plan, Outcome]):
 
 
 def _replaces_key(context: ClusterReader) -> bool:
-    """A borrowed or revoked key is only given up once all hosts have its successor."""
+    """Return whether `keys push` will give this machine a new operator's key.
+
+    That happens if the current key came with an import or has been revoked. All hosts must be selected, because the old
+    key is given up only once every host accepts the new one.
+    """
     return context.is_whole and key_files.needs_own_key(context.cluster)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RotatedKeys(Outcome):
+    """The outcome of `keys rotate`."""
+
     adopted: bool
     """Whether the new keys are in use."""
 
@@ -119,9 +149,10 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
 
 @dataclass
 class RevokeOperator(Operation[Plan, Outcome]):
-    """Removes the key of another operator, given as its line or its file, from all accounts. Installs nothing."""
+    """Removes another operator's public key from all accounts on the hosts, and installs nothing."""
 
     key: str
+    """The public key, as text or as the path of a file."""
     action = "keys revoke"
 
     def plan(self, context: ClusterReader) -> Plan:
@@ -142,7 +173,11 @@ class RevokeOperator(Operation[Plan, Outcome]):
 
 
 def _show_places(context: ClusterReader, keys: Keys, key: str) -> None:
-    """Say where the key is. One that is nowhere, and was not revoked before, may be the wrong one."""
+    """Search the hosts for `key`, and print a note for each file that contains it.
+
+    If no host has the key and it was not revoked before, print a warning, because the user may have given the wrong
+    key.
+    """
     hosts_by_place: dict[str, list[str]] = {}
     reached = [host for host in context.limit.hosts if host.name in context.facts]
     for place in revocation.search_hosts(context.on(*reached), keys).places:
@@ -159,6 +194,7 @@ def _show_places(context: ClusterReader, keys: Keys, key: str) -> None:
 
 
 def _warn_of_other_access(context: ClusterReader) -> None:
+    """Warn about the other ways in which the owner of a revoked key may still get in."""
     context.events.warn(
         "warning: other keys outside mesosctl's block of authorized_keys stay, such as the personal one that its owner "
         "first logged in with. To lock them out, close their account or take that off the hosts too, and run "
@@ -173,7 +209,7 @@ def _warn_of_other_access(context: ClusterReader) -> None:
 
 @dataclass
 class RevokeKeys(Operation[Plan, Outcome]):
-    """Removes both keys from the hosts, and from this machine once no host has them."""
+    """Removes the operator's key and the nodes' key from the hosts, and from this machine once no host has them."""
 
     action = "keys revoke"
 
@@ -199,7 +235,7 @@ class RevokeKeys(Operation[Plan, Outcome]):
 
 
 def locked_out(context: ClusterReader) -> frozenset[str]:
-    """The selected hosts to which nobody could log in without the operator's key."""
+    """Return the selected hosts that this machine could not log in to without the operator's key, by trying it."""
     if not ClusterState(context.cluster.state_dir).operator_key.exists():
         return frozenset()
     from mesosctl.transport.ssh import WithoutOperatorKey
@@ -209,12 +245,18 @@ def locked_out(context: ClusterReader) -> frozenset[str]:
 
 
 def _preview(context: ClusterReader, keys: Keys, steps: Sequence[Step]) -> Plan:
-    """The keys on this machine may have to change although no host has anything to change."""
+    """Return the plan, with diffs, of applying `steps` with these keys.
+
+    The plan always counts as a change, because this machine's key files may have to change even if no host does.
+    """
     return replace(plan_steps(replace(context.with_keys(keys), diff=True), steps, ""), changes_this_machine=True)
 
 
 def _install_and_try(context: ClusterWriter, keys: Keys) -> Report:
-    """Install keys, and log in to every host with the operator's staged one."""
+    """Install the keys, and then log in to every host with only the staged operator's key.
+
+    Failed logins are added to the returned report.
+    """
     from mesosctl.transport.ssh import OnlyKey
 
     report = _install(context, keys, TRIAL_STEPS)
@@ -226,7 +268,7 @@ def _install_and_try(context: ClusterWriter, keys: Keys) -> Report:
 
 
 def _revoke(context: ClusterWriter, keys: Keys, steps: Sequence[Step]) -> Report:
-    """Take the steps, and fail the hosts that still accept a replaced key."""
+    """Apply the steps, and then mark each host that still accepts a revoked key as failed in the report."""
     report = _install(context, keys, steps, release_locks=True)
     revocation.confirm(context, keys, report)
     return report

@@ -1,4 +1,8 @@
-"""Judges whether a revocation is complete: all hosts were reached, and none accepts a revoked key any more."""
+"""Checks that revoking an SSH key has worked: every host was reached, and none accepts a revoked key any more.
+
+`keys.py` calls it after `mesosctl keys revoke` and `keys rotate`. mesosctl deletes keys only from its own marked blocks
+in authorized_keys files, so a copy of a key elsewhere may still be accepted. Such hosts are reported as failed.
+"""
 
 from __future__ import annotations
 
@@ -18,13 +22,17 @@ KEY_UNCHECKED = "key-unchecked"
 
 
 def search_hosts(context: ClusterReader, keys: Keys) -> KeySearch:
-    """Search the selected hosts for the keys that are revoked once the cluster has these."""
+    """Search the selected hosts for the keys that count as revoked once the cluster's keys are `keys`."""
     with context.open_run() as run:
         return search(run, _revoked(context, keys))
 
 
 def confirm(context: ClusterReader, keys: Keys, report: Report) -> None:
-    """Add a failure to the report for each host that may still accept a revoked key."""
+    """Search the hosts for revoked keys, and add a failure to `report` for each host that may still accept one.
+
+    That includes hosts on which not all accounts could be searched, and members of the cluster that the inventory
+    lacks.
+    """
     if report.interrupted:
         return
 
@@ -71,7 +79,11 @@ def _unsearched(accounts: Sequence[str]) -> HostFailure:
 
 
 def _add_other_hosts(context: ClusterReader, report: Report) -> None:
-    """Hosts that --limit leaves out are the operator's choice. Those that an old inventory lacks are not."""
+    """Report the hosts that the run did not contact, where the revoked keys therefore still work.
+
+    Hosts outside --limit get only a warning, because the operator chose to skip them. Members of the cluster that are
+    missing from an outdated inventory count as failures.
+    """
     if not context.is_whole:
         left_out = [host.name for host in context.cluster.hosts if host.name not in report.hosts]
         context.events.warn(f"warning: --limit left out {host_list(left_out, 60)}, where the revoked keys still work")

@@ -1,8 +1,12 @@
-"""`secure`: turns on passwords and TLS, or replaces them, also in a running cluster.
+"""The operation behind `mesosctl secure`, which turns on passwords and TLS, or replaces them with `--rotate`.
 
-A running cluster takes two bootstraps. With `secure: moving` its servers accept TLS and passwords beside what they
-accepted before, and all clients begin to use them; with `secure: true` the servers refuse the rest. The inventory says
-how far it is, so that an interrupted run continues there. For a rotation, the vault says so.
+Securing a running cluster takes two bootstraps, each of which applies the inventory to all hosts. With `secure: moving`
+in the inventory, the servers accept TLS and passwords as well as plain connections, and all clients start to use them.
+With `secure: true`, the servers refuse everything else. An interrupted run continues from the value that it finds in
+the inventory.
+
+A rotation replaces the certificate authority (CA) and the passwords in three steps, with a bootstrap after each. Its
+progress is stored in the "vault", the file with the cluster's secrets (see `security/vault.py`).
 """
 
 from __future__ import annotations
@@ -32,28 +36,38 @@ from mesosctl.tasks.safety_checks import authority
 
 AGAIN = "then run this again: it continues where it stopped"
 FRAMEWORKS = "framework-authentication"
-"""The safety check that cannot know which frameworks have a credential by now."""
+"""The id of the safety check for frameworks without credentials.
+
+This operation overrides it, because the check cannot know which frameworks have been given a credential meanwhile.
+"""
 
 
 class SecureChange(StrEnum):
+    """What `mesosctl secure` has to do."""
+
     TURN_ON = "secure"
     ROTATE = "rotate"
     BOOTSTRAP = "bootstrap"
-    """The inventory has `secure: true` already."""
+    """The inventory already has `secure: true`, so it only needs to be applied."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SecurePlan(Plan):
     is_running: bool = False
+    """Whether a master has been started, so that the cluster must pass through `secure: moving`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rotated(Outcome):
+    """The outcome of `mesosctl secure`, with or without a rotation."""
+
     is_paused: bool = False
-    """Both authorities are valid, and the old one is still in use."""
+    """Whether the rotation stopped after its first step: both CAs are trusted, and the old one is still in use."""
 
 
 class Secure(Operation[SecurePlan, Rotated]):
+    """Secures an open cluster, rotates the secrets of a secured one, or applies an inventory that is already secure."""
+
     action = "secure"
 
     def __init__(self, cluster: Cluster, *, rotate: bool, pause: bool = False) -> None:
@@ -74,13 +88,19 @@ class Secure(Operation[SecurePlan, Rotated]):
         return [whole] if self.change is SecureChange.BOOTSTRAP else [whole, require_reachable()]
 
     def plan(self, context: ClusterReader) -> SecurePlan:
+        """Plan the bootstrap, the rotation, or the switch to TLS and passwords.
+
+        Raises RefusedError for a rotation without the CA's key, and for securing a running cluster of Apache Mesos.
+        """
         steps, cluster = workflow.steps_for(context.limit), context.cluster
         if self.change is SecureChange.BOOTSTRAP:
             plan = plan_steps(context.accepting(FRAMEWORKS), steps, "Make these changes?")
             return SecurePlan(**plan.fields())
+
         if self.change is SecureChange.ROTATE:
             refuse(authority.rotation_without_key(cluster))
             return SecurePlan(question="Rotate them?", changes=[PlannedRun(context.accepting(FRAMEWORKS), steps)])
+
         is_running = any(facts.mesos.master and facts.mesos.master.started for facts in context.facts.values())
         if is_running and not cluster.can(Capability.SECURE_WHILE_RUNNING):
             raise RefusedError(
@@ -88,14 +108,18 @@ class Secure(Operation[SecurePlan, Rotated]):
                 fix="write `secure: true` into the inventory and run `mesosctl bootstrap`, which names them; or "
                 "turn on only passwords, with mesos.authentication",
             )
+
         secured = context.with_inventory(edit.with_secure(cluster.path, MOVING if is_running else True))
         plan = plan_steps(secured, steps, f"Secure the cluster {cluster.name}?")
         return SecurePlan(**replace(plan, changes_this_machine=True).fields(), is_running=is_running)
 
     def preview(self, plan: SecurePlan, context: ClusterReader) -> SecurePlan:
+        """Complete the plan with a dry run. Unless this is a plain bootstrap, stop if the dry run fails on any host."""
         if self.change is SecureChange.BOOTSTRAP:
             return super().preview(plan, context)
-        # Also with --yes: a host that fails would hold up all others between two sets of passwords.
+
+        # Do the dry run even with --yes. If one host failed later, all others would be stuck between two sets of
+        # passwords.
         tried = add_dry_run(plan)
         assert tried.report
         raise_if_failed(tried.report, AGAIN)
@@ -111,6 +135,7 @@ class Secure(Operation[SecurePlan, Rotated]):
             return Rotated(report=context.apply_steps(plan.steps, release_locks=True))
         if self.change is SecureChange.ROTATE:
             return rotate(context, pause=self._pause)
+
         if plan.is_running:
             context = _declare(context, MOVING)
             _require_credentials(context)
@@ -119,10 +144,11 @@ class Secure(Operation[SecurePlan, Rotated]):
 
 
 def not_rotated(cluster: Cluster) -> list[str]:
-    """The passwords that a rotation leaves alone, by their place in the inventory."""
+    """Return the passwords that a rotation does not replace, each described by its key in the inventory."""
     granted, stored = cluster.mesos.authentication, cluster.vault
     if not (granted and stored):
         return []
+
     kept = [
         f"mesos.authentication.credentials.{name}" for name in granted.credentials if not is_generated(cluster, name)
     ]
@@ -136,16 +162,21 @@ def not_rotated(cluster: Cluster) -> list[str]:
 
 
 def uses_old_authority(stored: Vault | None) -> bool:
-    """Whether a rotation has yet to give the servers certificates of the new authority."""
+    """Return whether a rotation has yet to give the servers certificates from the new CA."""
     return stored is not None and (not stored.rotating or stored.generations[0] is not stored.newest)
 
 
 def rotate(context: ClusterWriter, *, pause: bool) -> Rotated:
-    """Go through the steps of a rotation, from where an earlier one stopped. With `pause`, only through the first."""
+    """Replace the cluster's CA and passwords, or continue a rotation that was interrupted.
+
+    The steps are: accept the new secrets, use them, and drop the old ones. Each is stored in the vault, and then
+    applied to all hosts. With `pause`, stop after the first step.
+    """
     stored = vault.read(ClusterState(context.cluster.state_dir))
     if not (stored and stored.rotating):
         stored = vault.advance(context.cluster)
         context.record_change("certificate authority and passwords")
+
     while True:
         context = context.with_inventory(edit.read(context.cluster.path))
         _bootstrap(context)
@@ -155,14 +186,16 @@ def rotate(context: ClusterWriter, *, pause: bool) -> Rotated:
         if pause and uses_old_authority(stored):
             return Rotated(is_paused=True)
         stored = vault.advance(context.cluster)
+
     vault.finish(context.cluster)
+    # Update the record that the servers keep about the cluster, without showing progress.
     quietly = replace(context, events=Events()).with_inventory(edit.read(context.cluster.path))
     raise_if_failed(quietly.apply_steps([record.STEP]), AGAIN)
     return Rotated()
 
 
 def _declare(context: ClusterWriter, secure: bool | str) -> ClusterWriter:
-    """Write this value of `secure` into the inventory, and bring all hosts to it."""
+    """Write this value of `secure` into the inventory, apply it to all hosts, and return the updated context."""
     context = context.write_inventory(edit.with_secure(context.cluster.path, secure))
     _bootstrap(context)
     return context
@@ -173,14 +206,14 @@ def _bootstrap(context: ClusterWriter) -> None:
 
 
 def _give_data(cluster: Cluster) -> None:
-    """Let the data of Mesos and Marathon in ZooKeeper belong to all passwords of this step, and to no other."""
+    """Set the ZooKeeper ACLs of Mesos' and Marathon's data to exactly the passwords of the current rotation step."""
     if has_made_login(cluster):
         with znodes.connected(cluster) as zookeeper:
             zookeeper.give((cluster.mesos.zk_path, cluster.marathon.zk_path), zookeeper_logins(cluster))
 
 
 def _require_credentials(context: ClusterReader) -> None:
-    """Raise MesosctlError if a framework could not come back to masters that ask for a credential."""
+    """Raise MesosctlError if a framework has no credential, and so could not reconnect once the masters require one."""
     with context.apis() as apis:
         names = apis.master().strangers()
     if names:

@@ -1,4 +1,9 @@
-"""`user add` and `user remove`: change the list of users, and give it to all hosts. No service restarts."""
+"""The operations behind `mesosctl user add` and `mesosctl user remove`, for the users of a secured cluster.
+
+Each changes the list of users, and writes it to the "logins" files that masters, agents and Marathon read. No service
+restarts. A user's "level" says what the user may do; the level `deploy` is limited to certain groups of apps. Each
+change creates a new revision of the user's record, so that lists from different control machines can be merged.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +35,7 @@ _DOCS = "docs/users.md"
 
 
 def _resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """A host that is not installed yet gets its users from `bootstrap`."""
+    """Return a host's logins files, or nothing if it is not installed yet. It then gets them from `bootstrap`."""
     installed = facts.mesos.master or facts.mesos.agent or facts.mesos.marathon
     return logins.resources(cluster, host, facts) if installed else []
 
@@ -41,49 +46,60 @@ STEP = Step(Stage("logins", "Logins", ()), _resources)
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UserPlan(Plan):
     user: UserRecord
-    """The new revision."""
+    """The new revision of the user's record."""
     previous: UserRecord | None = None
 
 
 class _ChangeUser(Operation[UserPlan, Outcome]):
+    """The base class of the operations that change one user. A subclass only computes the user's new record."""
+
     name: str
 
     @abstractmethod
-    def _revise(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan: ...
+    def _revise(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan:
+        """Return the plan with the user's new record. `previous` is the current record, if there is one."""
+        ...
 
     def plan(self, context: ClusterReader) -> UserPlan:
+        """Check that the cluster supports users and that a server can be reached, and plan the new record."""
         _require_enforcement(context.cluster)
+
         servers = [host.name for host in context.cluster.hosts if host.is_server]
-        if context.facts.keys().isdisjoint(servers):  # only they know what other control machines have changed
+        # Only the servers know which changes other control machines have made to the users.
+        if context.facts.keys().isdisjoint(servers):
             raise MesosctlError(
                 f"{host_list(servers, 60)} cannot be reached; nothing was changed", fix="mesosctl check"
             )
         _require_logins(context)
+
         previous = next((user for user in context.cluster.users if user.name == self.name), None)
         return replace(self._revise(context.cluster, previous), changes=[PlannedRun(context, [STEP])])
 
     def apply(self, plan: UserPlan, context: ClusterWriter) -> Outcome:
+        """Write the changed list of users to the hosts, and then store it on this machine."""
         cluster = replace(context.cluster, users=merge_users(context.cluster.users, [plan.user]))
         context.record_change(f"user {self.name}")
         report = context.with_cluster(cluster).apply_steps([STEP], release_locks=True)
-        if not report.interrupted:  # otherwise the servers say whether it has happened
+        # After an interruption, the next run learns from the servers whether the change was made.
+        if not report.interrupted:
             users.keep(cluster)
         return Outcome(report=report)
 
 
 @dataclass(kw_only=True)
 class AddUser(_ChangeUser):
-    """Raises UsageError."""
+    """Adds a user, or gives an existing one a new password and new rights. Invalid arguments raise UsageError."""
 
     action = "user add"
     name: str
     level: Level
     groups: Sequence[str] = ()
     chosen: str | None = field(default=None, repr=False)
-    """A password that somebody has chosen; None: one is generated."""
+    """The password that the user has chosen, or None to generate one."""
     may_replace: bool = False
 
     def __post_init__(self) -> None:
+        """Validate the name, level, groups and password, and generate a password if none was chosen."""
         if not NAME.fullmatch(self.name):
             fix = "use up to 64 letters, digits and . _ @ -, beginning with a letter or a digit"
             raise UsageError(f"{self.name!r} is not a valid name", fix=fix)
@@ -96,18 +112,27 @@ class AddUser(_ChangeUser):
         if self.chosen is not None and (len(self.chosen) < SHORTEST_PASSWORD or not self.chosen.isprintable()):
             what = f"the password must be one line of at least {SHORTEST_PASSWORD} characters"
             raise UsageError(what, fix="leave out --password-stdin to have one generated")
+
         self.password = self.chosen or vault.password()
 
     def _revise(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan:
+        """Return the plan with the new record and its password hash.
+
+        Raises RefusedError if the name is reserved, if the user exists and may not be replaced, or if agents run all
+        tasks as root, so that the level `deploy` could not be enforced.
+        """
         if logins.is_reserved(cluster, self.name):
             raise RefusedError(f"{self.name} is one of the cluster's own credentials", fix="choose another name")
+
         exists = previous is not None and previous.is_active
         if exists and not self.may_replace:
             fix = "add --replace to give it a new password and these rights"
             raise RefusedError(f"user {self.name} already exists", fix=fix)
+
         if self.level == "deploy" and (agents := list(_agents_without_users(cluster))):
             what = f"every task runs as root on {host_list(agents, 60)}, so the level deploy cannot be enforced"
             raise RefusedError(what, fix="remove switch_user from mesos.agent.flags")
+
         user = UserRecord(
             name=self.name,
             level=self.level,
@@ -121,7 +146,7 @@ class AddUser(_ChangeUser):
 
 @dataclass
 class RemoveUser(_ChangeUser):
-    """Removing a user again brings the removal to the hosts that missed it."""
+    """Removes a user by clearing the password hash. Repeating it updates the hosts that missed the first removal."""
 
     action = "user remove"
     name: str
@@ -134,7 +159,7 @@ class RemoveUser(_ChangeUser):
 
 
 def _require_enforcement(cluster: Cluster) -> None:
-    """Raise RefusedError unless the cluster's programs would hold a user to its level."""
+    """Raise RefusedError unless the cluster's programs are able to enforce the levels of users."""
     if not cluster.can(Capability.USERS):
         raise RefusedError(
             "users need the bundled runtime: Apache Mesos and Clusterd cannot enforce their levels",
@@ -147,6 +172,7 @@ def _require_enforcement(cluster: Cluster) -> None:
 
 
 def _require_logins(context: ClusterReader) -> None:
+    """Raise RefusedError unless the cluster is installed, and all its programs are new enough to read a logins file."""
     programs = {
         name: [program for program in (facts.mesos.master, facts.mesos.agent, facts.mesos.marathon) if program]
         for name, facts in context.facts.items()
@@ -160,6 +186,7 @@ def _require_logins(context: ClusterReader) -> None:
 
 
 def _agents_without_users(cluster: Cluster) -> Iterable[str]:
+    """Return the agents that run every task as root, because their flag `switch_user` is off."""
     agents = cluster.with_role(Role.AGENT)
     return (host.name for host in agents if agent_flags(cluster, host).get("switch_user", "true") in ("false", "0"))
 
