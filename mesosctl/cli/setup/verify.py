@@ -59,8 +59,8 @@ class VerifyCommand(click.Command):
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         # Overwrite the report before parsing, because the parser stops at the first mistyped option.
-        only_informs = ctx.resilient_parsing or not set(args).isdisjoint(ctx.help_option_names)
-        if not only_informs and (junit := _find_junit_path(args)):
+        is_help_or_completion = ctx.resilient_parsing or not set(args).isdisjoint(ctx.help_option_names)
+        if not is_help_or_completion and (junit := _find_junit_path(args)):
             write_unfinished_junit(junit, "verify stopped before it had results; see its output")
         return super().parse_args(ctx, args)
 
@@ -202,14 +202,14 @@ def _show(cluster: str, omissions: Sequence[Omission], findings: Sequence[Verify
 
     counts = count_by_status(findings)
     verdict = click.style("passed", fg="green", bold=True)
-    counted = ", ".join(f"{counts[status]} {word}" for status, word in WORDS.items())
-    unasked = sum(bool(finding.failure) for finding in findings)
-    if unasked:
+    totals = ", ".join(f"{counts[status]} {word}" for status, word in WORDS.items())
+    unchecked_hosts = sum(bool(finding.failure) for finding in findings)
+    if unchecked_hosts:
         verdict = click.style("unknown", fg="yellow", bold=True)
-        counted += f", {unasked} not checked"
+        totals += f", {unchecked_hosts} not checked"
     if counts[FAILED]:
         verdict = click.style("failed", fg="red", bold=True)
-    echo(f"\nverify {cluster}: {verdict}; {counted}")
+    echo(f"\nverify {cluster}: {verdict}; {totals}")
     if has_shipped_check_failed(findings):
         echo("→ `mesosctl plan` shows what bootstrap would fix, `mesosctl status` what start-cluster would start")
 
@@ -230,12 +230,12 @@ def _show_omissions(omissions: Sequence[Omission]) -> None:
 def _show_place(finding: VerifyResult, width: int, *, verbose: bool) -> None:
     """Print the summary line of one host or of the cluster, and under it the failed checks, or all with `verbose`."""
     counts = count_by_status([finding])
-    said = f"{counts[PASSED]} of {counts[PASSED] + counts[FAILED]} checks passed"
+    summary = f"{counts[PASSED]} of {counts[PASSED] + counts[FAILED]} checks passed"
     if finding.failure:
-        said = click.style(f"not checked: {finding.failure.message}", fg="red")
+        summary = click.style(f"not checked: {finding.failure.message}", fg="red")
     elif counts[FAILED]:
-        said = click.style(said, fg="red")
-    echo(f"{finding.host:<{width}}  {said}")
+        summary = click.style(summary, fg="red")
+    echo(f"{finding.host:<{width}}  {summary}")
     if finding.failure and finding.failure.fix:
         echo(f"{'':<{width}}  → {finding.failure.fix}")
 

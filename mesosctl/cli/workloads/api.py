@@ -65,21 +65,21 @@ def api(
 
         if call.changes:
             announce(connection)
-        answer = server.open(call.method, call.target, call.body, call.headers, None)
+        response = server.open(call.method, call.target, call.body, call.headers, None)
         if verbose:
-            lines = (f"{name}: {value}" for name, value in answer.getheaders())
+            lines = (f"{name}: {value}" for name, value in response.getheaders())
             echo(
-                "\n".join((f"{server.url}{call.target}: {answer.status} {answer.reason}", *lines, "")),
+                "\n".join((f"{server.url}{call.target}: {response.status} {response.reason}", *lines, "")),
                 escape=True,
                 err=True,
             )
 
-        _print(answer, _pieces(answer, server.url))
+        _print(response, _pieces(response, server.url))
 
-    if answer.status >= 300:
-        fixes = {401: "check the login: --user NAME", 307: f"it redirects to {answer.getheader('Location')}"}
-        what = f"{call.method} {call.path}: {answer.status} {answer.reason}"
-        raise MesosctlError(what, where=server.url, fix=fixes.get(answer.status))
+    if response.status >= 300:
+        fixes = {401: "check the login: --user NAME", 307: f"it redirects to {response.getheader('Location')}"}
+        what = f"{call.method} {call.path}: {response.status} {response.reason}"
+        raise MesosctlError(what, where=server.url, fix=fixes.get(response.status))
     return ExitCode.OK
 
 
@@ -95,50 +95,50 @@ def _body(data: str) -> bytes:
         raise UsageError(f"cannot be read: {error.strerror}", where=data[1:], fix="correct --data") from None
 
 
-def _pieces(answer: http.client.HTTPResponse, url: str) -> Iterator[bytes]:
+def _pieces(response: http.client.HTTPResponse, url: str) -> Iterator[bytes]:
     """Yield the body of a response as it arrives. Raises MesosctlError if the connection ends too early."""
     try:
-        while piece := answer.read1(2**16):
-            yield piece
-        if answer.length:
+        while chunk := response.read1(2**16):
+            yield chunk
+        if response.length:
             raise http.client.IncompleteRead(b"")
     except (OSError, http.client.HTTPException):
         raise MesosctlError("the connection was lost before the response was complete", where=url) from None
 
 
-def _print(answer: http.client.HTTPResponse, pieces: Iterator[bytes]) -> None:
+def _print(response: http.client.HTTPResponse, chunks: Iterator[bytes]) -> None:
     """Print the body of a response as it arrives.
 
     A pipe or file gets the bytes unchanged. On a terminal, JSON is indented, control characters are made harmless, and
     the output ends with a newline.
     """
     if not sys.stdout.isatty():
-        piece = b"\n"
-        for piece in pieces:
-            sys.stdout.buffer.write(piece)
+        chunk = b"\n"
+        for chunk in chunks:
+            sys.stdout.buffer.write(chunk)
             sys.stdout.buffer.flush()
         # In a CI log the error message follows the body directly, so start a new line for it.
-        if answer.status >= 300 and not piece.endswith(b"\n"):
+        if response.status >= 300 and not chunk.endswith(b"\n"):
             echo(err=True)
         return
 
-    decoder, last = codecs.getincrementaldecoder("utf-8")("replace"), "\n"
-    if answer.headers.get_content_subtype() == "json":
-        pieces = _indented(pieces)
-    for text in map(decoder.decode, pieces):
+    decoder, last_character = codecs.getincrementaldecoder("utf-8")("replace"), "\n"
+    if response.headers.get_content_subtype() == "json":
+        chunks = _indented(chunks)
+    for text in map(decoder.decode, chunks):
         echo(printable(text), nl=False)
-        last = text[-1:] or last
-    if last != "\n":
+        last_character = text[-1:] or last_character
+    if last_character != "\n":
         echo()
 
 
-def _indented(pieces: Iterator[bytes]) -> Iterator[bytes]:
+def _indented(chunks: Iterator[bytes]) -> Iterator[bytes]:
     """Yield the body indented if it is one JSON object or array, and otherwise yield its chunks unchanged."""
-    body = next(pieces, b"")
+    body = next(chunks, b"")
     # The master's endless event stream has the same content type, but it begins with a number.
     if body.lstrip()[:1] in (b"{", b"["):
-        body += b"".join(pieces)
+        body += b"".join(chunks)
         with suppress(ValueError):
             body = json.dumps(json.loads(body), indent=2, ensure_ascii=False).encode(errors="replace")
     yield body
-    yield from pieces
+    yield from chunks

@@ -97,8 +97,8 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
         echo("A move is not finished. If its `remove` or `replace` has ended, run that again", err=True)
     if any(volume.is_over_size for volume in volumes):
         echo("! larger than its size, which is not a limit: it uses disk that other apps may reserve", err=True)
-    if crowded := [volume.host for volume in volumes if volume.entry and not volume.trash_keeps()]:
-        hosts = host_list(list(dict.fromkeys(crowded)), 60)
+    if full_hosts := [volume.host for volume in volumes if volume.entry and not volume.trash_keeps()]:
+        hosts = host_list(list(dict.fromkeys(full_hosts)), 60)
         echo(f"{hosts}: a disk is so full that its trash may be deleted at any time; see mesosctl doctor", err=True)
     for entry in deleted_early:
         echo(_loss(entry), err=True)

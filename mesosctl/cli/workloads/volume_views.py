@@ -98,8 +98,8 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
             echo(f"warning: {plural(outcome.disarmed, 'file')} changed: {what}", err=True)
 
         is_suspended = plan.volume is None or (plan.instance is not None and plan.instance.suspended)
-        after = f". Next: mesosctl app scale {plan.app} N" if is_suspended else ""
-        echo(f"Imported {_size_and_checksum(outcome)}{after}")
+        next_step = f". Next: mesosctl app scale {plan.app} N" if is_suspended else ""
+        echo(f"Imported {_size_and_checksum(outcome)}{next_step}")
 
     def document(self, plan: ImportPlan | None, outcome: Transferred | None) -> Fields:
         if not plan:
@@ -143,8 +143,8 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
         if self.exit_code(plan, outcome) is ExitCode.CHANGES_PENDING:
             return
         if plan.volume:
-            after = f" Next: mesosctl app scale {plan.app} N" if plan.app else ""
-            echo(f"The data have been restored.{after}")
+            next_step = f" Next: mesosctl app scale {plan.app} N" if plan.app else ""
+            echo(f"The data have been restored.{next_step}")
         else:
             step = f"`mesosctl app apply FILE`, which creates {plan.app} there" if plan.app else "run the framework"
             echo(f"The data are waiting on {plan.entry.host}. Next: {step}")

@@ -63,14 +63,11 @@ def ending_shared(context: ClusterReader) -> list[Step]:
     """
     cluster, facts = context.cluster, context.facts
     is_accepted = any(host_facts.mesos.logins.accepts_shared for host_facts in facts.values())
-    if (
-        logins.agents_have_own(cluster)
-        and is_accepted
-        and context.is_whole
-        and not shared_login.is_in_use(cluster, facts)
-    ):
-        return [step(shared_login.ended(cluster))]
-    return []
+    if not (logins.agents_have_own(cluster) and is_accepted):
+        return []
+
+    may_still_be_needed = not context.is_whole or shared_login.is_in_use(cluster, facts)
+    return [] if may_still_be_needed else [step(shared_login.ended(cluster))]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -92,9 +89,9 @@ def revoked_with(cluster: Cluster, host: Host) -> Revoked | None:
     vault = cluster.vault
     if not (vault and vault.certified(host.name)):
         return None
-    has_own = host.has(Role.AGENT) and logins.agents_have_own(cluster)
+    has_own_credential = host.has(Role.AGENT) and logins.agents_have_own(cluster)
     return Revoked(
-        credential=agent_principal(host.name) if has_own else "",
+        credential=agent_principal(host.name) if has_own_credential else "",
         certificate=logins.are_used(cluster),
-        needs_rotation=not (has_own and vault.is_confined(host.name)),
+        needs_rotation=not (has_own_credential and vault.is_confined(host.name)),
     )

@@ -113,7 +113,7 @@ def plan_trust(
                 f"--replace: the key of {server.host} is pinned in the inventory", fix="correct host_keys there"
             )
 
-    missing = {server.host for server in not_stored(cluster, scans)}
+    unstored_hosts = {server.host for server in not_stored(cluster, scans)}
     decisions = []
     for server in scans:
         expected = fingerprints.get(server.host, set())
@@ -122,7 +122,7 @@ def plan_trust(
             verdict = KeyVerdict.UNEXPECTED
         else:
             may_replace = is_expected or server.host in replace
-            verdict = _verdict(server, may_replace=may_replace, is_stored=server.host not in missing)
+            verdict = _verdict(server, may_replace=may_replace, is_stored=server.host not in unstored_hosts)
         decisions.append(KeyDecision(server=server, verdict=verdict, is_expected=is_expected))
     return TrustPlan(cluster, decisions)
 
@@ -157,10 +157,10 @@ def _names_to_replace(values: Iterable[str], scans: Sequence[HostKeyScan]) -> se
     scanned = {server.host for server in scans}
     names: set[str] = set()
     for word in (word.strip() for value in values for word in value.split(",")):
-        named = {word} if word in scanned else scanned.intersection(_hosts_in_range(word))
-        if not named:
+        matches = {word} if word in scanned else scanned.intersection(_hosts_in_range(word))
+        if not matches:
             raise _not_scanned("--replace", word)
-        names |= named
+        names |= matches
     return names
 
 

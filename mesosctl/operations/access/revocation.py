@@ -36,23 +36,23 @@ def confirm(context: ClusterReader, keys: Keys, report: Report) -> None:
     if report.interrupted:
         return
 
-    changed = [host for host in context.limit.hosts if host.name not in report.failures]
-    found = search_hosts(context.with_keys(keys).on(*changed), keys)
+    updated_hosts = [host for host in context.limit.hosts if host.name not in report.failures]
+    key_search = search_hosts(context.with_keys(keys).on(*updated_hosts), keys)
     revoked = {key_of(line) for line in _revoked(context, keys).splitlines()}
     accepted: dict[str, list[KeyPlace]] = {}
-    for place in found.places:
+    for place in key_search.places:
         if place.is_accepted and place.key in revoked:
             accepted.setdefault(place.host, []).append(place)
 
-    for name in (host.name for host in changed):
+    for name in (host.name for host in updated_hosts):
         if name in accepted:
             report.hosts[name].failure = _still_accepted(accepted[name])
-        elif name in found.unsearched:
-            report.hosts[name].failure = _unsearched(found.unsearched[name])
+        elif name in key_search.unsearched:
+            report.hosts[name].failure = _unsearched(key_search.unsearched[name])
         else:
-            report.hosts[name].failure = found.failures.get(name)
+            report.hosts[name].failure = key_search.failures.get(name)
 
-    for name, command in found.commands.items():
+    for name, command in key_search.commands.items():
         report.hosts[name].notes.append(f"sshd also gets keys from {command}; check that it has no revoked one")
     _add_other_hosts(context, report)
 

@@ -120,10 +120,10 @@ class Secure(Operation[SecurePlan, Rotated]):
 
         # Do the dry run even with --yes. If one host failed later, all others would be stuck between two sets of
         # passwords.
-        tried = add_dry_run(plan)
-        assert tried.report
-        raise_if_failed(tried.report, AGAIN)
-        return tried if self.change is SecureChange.TURN_ON else plan
+        previewed = add_dry_run(plan)
+        assert previewed.report
+        raise_if_failed(previewed.report, AGAIN)
+        return previewed if self.change is SecureChange.TURN_ON else plan
 
     def impact(self, plan: SecurePlan, context: ClusterReader) -> Impact:
         replaces_authority = self.change is SecureChange.ROTATE and uses_old_authority(context.cluster.vault)
@@ -145,18 +145,20 @@ class Secure(Operation[SecurePlan, Rotated]):
 
 def not_rotated(cluster: Cluster) -> list[str]:
     """Return the passwords that a rotation does not replace, each described by its key in the inventory."""
-    granted, stored = cluster.mesos.authentication, cluster.vault
-    if not (granted and stored):
+    authentication, cluster_vault = cluster.mesos.authentication, cluster.vault
+    if not (authentication and cluster_vault):
         return []
 
     kept = [
-        f"mesos.authentication.credentials.{name}" for name in granted.credentials if not is_generated(cluster, name)
+        f"mesos.authentication.credentials.{name}"
+        for name in authentication.credentials
+        if not is_generated(cluster, name)
     ]
     if not has_made_login(cluster):
         kept.append("zookeeper.credentials")
     elif not cluster.can(Capability.TWO_PASSWORDS):
         kept.append("ZooKeeper's password (Apache Mesos cannot accept two)")
-    if cluster.marathon.flags.get("http_credentials") != f"{OPERATOR}:{stored.passwords[OPERATOR]}":
+    if cluster.marathon.flags.get("http_credentials") != f"{OPERATOR}:{cluster_vault.passwords[OPERATOR]}":
         kept.append("marathon.flags.http_credentials")
     return kept
 
@@ -189,8 +191,8 @@ def rotate(context: ClusterWriter, *, pause: bool) -> Rotated:
 
     vault.finish(context.cluster)
     # Update the record that the servers keep about the cluster, without showing progress.
-    quietly = replace(context, events=Events()).with_inventory(edit.read(context.cluster.path))
-    raise_if_failed(quietly.apply_steps([record.STEP]), AGAIN)
+    silent_context = replace(context, events=Events()).with_inventory(edit.read(context.cluster.path))
+    raise_if_failed(silent_context.apply_steps([record.STEP]), AGAIN)
     return Rotated()
 
 

@@ -179,9 +179,12 @@ def _require_logins(context: ClusterReader) -> None:
     }
     if not any(programs.values()):
         raise RefusedError(f"{context.cluster.name} is not installed yet", fix="run: mesosctl bootstrap")
-    if outdated := [
-        name for name, configured in programs.items() if any("logins" not in one.flags for one in configured)
-    ]:
+
+    outdated: list[str] = []
+    for name, host_programs in programs.items():
+        if any("logins" not in program.flags for program in host_programs):
+            outdated.append(name)
+    if outdated:
         raise RefusedError(f"the version on {host_list(outdated, 60)} has no users", fix="run: mesosctl upgrade")
 
 
