@@ -1,4 +1,5 @@
-"""Examines a cluster: `check`, `status`, `doctor`, `logs` and the proxy tests.
+"""Examines a cluster for the commands `check`, `status`, `doctor` and `logs`, and tests its proxy.
 
-It changes no setting, but its probes launch tasks and send test alerts.
+Nothing here changes a setting on a host. Some probes do have effects, though: they launch short-lived tasks and send
+test alerts.
 """

@@ -1,7 +1,10 @@
-"""Proves that agents work: launches a short-lived task on each, reads its log, and connects to its port.
+"""Tests Mesos agents end to end, for `mesosctl doctor` and `mesosctl verify`.
 
-The tasks belong to a framework of their own, which ends with its connection. Masters and agents are reached through
-SSH to the leading master, or directly if its sshd does not forward.
+The *probe* launches a short-lived task on each agent, reads the task's log through the agent's API, and connects to the
+task's port from Marathon's hosts. The tasks belong to a temporary framework, which ends when its connection closes.
+
+Masters and agents are reached through an SSH tunnel to the leading master, or directly if its sshd does not forward
+connections (see `probe_route.py`).
 """
 
 from __future__ import annotations
@@ -28,9 +31,10 @@ from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.transport.http import HttpServer
 
 LOG_SECONDS = 15.0
+"""How long to wait for the task's first line of output."""
 _THREADS = 32
 _LISTENING, _IDLE = "probe: listening", "probe: idle: "
-"""The lines that probe_task.sh prints."""
+"""What probe_task.sh prints when it listens on its port, and the prefix of its explanation when it cannot."""
 
 
 class ProbeVerdict(StrEnum):
@@ -43,6 +47,8 @@ class ProbeVerdict(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class AgentProbe:
+    """The result of probing one agent. `message` explains any verdict other than PASSED."""
+
     host: str
     verdict: ProbeVerdict
     message: str = ""
@@ -55,16 +61,22 @@ class AgentProbe:
 class ProbeRoute(Protocol):
     """How the probe reaches the cluster."""
 
-    def dial(self, host: str, port: int) -> socket.socket: ...
+    def dial(self, host: str, port: int) -> socket.socket:
+        """Return a socket that is connected to a master or an agent."""
+        ...
 
     def knock(self, source: Host, targets: Sequence[tuple[str, int]]) -> Mapping[tuple[str, int], str]:
-        """Connect from a host to addresses and ports. Returns those that failed, with the reason."""
+        """Connect from the host `source` to each address and port. Returns the targets that failed, with the reason."""
 
 
 def probe_agents(
     cluster: Cluster, agents: Sequence[Host], masters: Sequence[Host], marathons: Sequence[Host]
 ) -> list[AgentProbe]:
-    """The result for each agent. `masters`: those that may lead. `marathons`: the hosts that connect to the tasks."""
+    """Probe the agents over SSH, and return a result for each, in the same order.
+
+    `masters` are the hosts on which to look for the leader. `marathons` are the hosts from which to connect to the
+    tasks.
+    """
     with closing(SshRoute(cluster)) as route:
         return probe_over(route, cluster, agents, masters, marathons)
 
@@ -72,16 +84,23 @@ def probe_agents(
 def probe_over(
     route: ProbeRoute, cluster: Cluster, agents: Sequence[Host], masters: Sequence[Host], marathons: Sequence[Host]
 ) -> list[AgentProbe]:
+    """Do the work of `probe_agents`, reaching the cluster over `route`.
+
+    If the probe itself cannot run, for example because no master leads, every agent is reported as NOT_PROBED.
+    """
     if not agents:
         return []
+
     login = endpoints.login(cluster, Role.MASTER)
 
     def connect(url: str) -> HttpServer:
-        shown = endpoints.agent_login(cluster, url)  # the same as `login` for masters
+        # For a master's URL, this is the same as `login`.
+        shown = endpoints.agent_login(cluster, url)
         return HttpServer(url, login=shown, authorities=endpoints.authorities(cluster), dial=route.dial)
 
     urls = [endpoints.url(cluster, host, Role.MASTER) for host in masters]
     info = {"name": NAME, "user": cluster.hardening.task_user or cluster.marathon.flags.get("mesos_user", "root")}
+
     pool = ThreadPoolExecutor(_THREADS)
     try:
         endpoints.require_vault(cluster)
@@ -96,6 +115,7 @@ def probe_over(
         return [AgentProbe(host.name, ProbeVerdict.NOT_PROBED, error.what) for host in agents]
     finally:
         pool.shutdown(wait=False, cancel_futures=True)
+
     return [
         result or blocked.get(host.name) or AgentProbe(host.name, ProbeVerdict.PASSED)
         for host, result in zip(agents, results, strict=True)
@@ -103,8 +123,11 @@ def probe_over(
 
 
 def _task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> ProbeTask:
+    """Return the probe task for a host. It is marked as skipped if the host's agent cannot run it."""
     own = (listed for listed in registered if host.name == listed.hostname or _address(listed) == host.address)
-    agent = max(own, key=lambda listed: listed.connected, default=None)  # one with a new id is listed twice for a while
+    # An agent that got a new id is listed twice for a while, so prefer the connected entry.
+    agent = max(own, key=lambda listed: listed.connected, default=None)
+
     task = ProbeTask(host, agent.id if agent else "")
     if agent and agent.deactivated:
         task.skipped = "it is drained"
@@ -122,11 +145,16 @@ def _address(agent: Agent) -> str:
 
 
 def _read_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], HttpServer]) -> AgentProbe | None:
-    """Wait for the task's first line. None if it listens; otherwise the probe ends here."""
+    """Wait until the task's stdout shows whether it listens on its port.
+
+    Returns None if it does, so that its port can be tested next. Otherwise returns the agent's final result: the task
+    did not start, could not listen, or its log could not be read.
+    """
     name = task.host.name
     if not task.running:
         verdict = ProbeVerdict.LAUNCH if task.failure else ProbeVerdict.NOT_PROBED
         return AgentProbe(name, verdict, task.failure or task.skipped)
+
     instance = Instance(task=task.id, state="TASK_RUNNING", host=name, ports=(task.port,), agent=task.agent_id)
     end = time.monotonic() + LOG_SECONDS
     with closing(connect(endpoints.url(cluster, task.host, Role.AGENT))) as server:
@@ -147,14 +175,16 @@ def _read_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], HttpSe
 def _knock(
     route: ProbeRoute, sources: Sequence[Host], tasks: Sequence[ProbeTask], pool: Executor
 ) -> dict[str, AgentProbe]:
-    """The results of agents whose task cannot be reached from some of Marathon's hosts.
+    """Connect from each of `sources` to each task, and return a failure for each agent that some cannot reach.
 
-    A host that cannot be logged in to is left out. Raises MesosctlError if that leaves none.
+    A source that cannot be logged in to is ignored. Raises MesosctlError if that is true of all sources.
     """
     targets = [(task.host.address, task.port) for task in tasks]
     attempts = {source.name: pool.submit(route.knock, source, targets) for source in sources if targets}
+    # If all attempts raised an error, keep them, so that `result()` raises it.
     answered = {name: attempt for name, attempt in attempts.items() if not attempt.exception()} or attempts
     failures = {name: attempt.result() for name, attempt in answered.items()}
+
     blocked = {}
     for task, target in zip(tasks, targets, strict=True):
         if reasons := {name: failed[target] for name, failed in failures.items() if target in failed}:

@@ -1,4 +1,8 @@
-"""Sends a test alert through each Alertmanager, and finds out from its counters whether the receivers took it."""
+"""Implements `mesosctl alert test`: sends a test alert through each Alertmanager, and reports whether it arrived.
+
+Alertmanager does not report the fate of a single alert. So its notification counters are read before and after the
+test, for each *integration*, which is its name for a kind of receiver such as webhook or email.
+"""
 
 from __future__ import annotations
 
@@ -19,22 +23,27 @@ from mesosctl.model.report import Report
 from mesosctl.tasks.monitoring import alertmanager, configuration
 
 PATIENCE = 120
-"""Seconds. An Alertmanager waits 15 for each peer before it, and gives up on a receiver after 30 more."""
+"""Seconds to wait for a delivery.
+
+An Alertmanager waits 15 seconds for each peer that is ahead of it in line, and gives up on a receiver after 30 more.
+"""
 _SAMPLE = re.compile(r'alertmanager_(notification\w+)_total\{.*?integration="(\w+)".*\} (\S+)')
 
 Counters = Counter[tuple[str, str]]
-"""By the kind of receiver and the counter's name."""
+"""Alertmanager's notification counters, by integration and counter name."""
 
 
 @dataclass(frozen=True, slots=True)
 class AlertDelivery:
+    """Whether one host's Alertmanager delivered the test alert to one kind of receiver."""
+
     host: str
     receiver: str
     """`webhook` or `mail`."""
     delivered: bool
     """Whether all receivers of this kind have accepted the alert."""
     message: str = ""
-    """Why not."""
+    """The reason, if the alert was not delivered."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +57,7 @@ class AlertTest:
 
 
 def senders(cluster: Cluster, selected: tuple[Host, ...]) -> list[Host]:
-    """Raises UsageError if none of the selected hosts sends alerts."""
+    """Return the selected hosts that run Alertmanager. Raises UsageError if there are none."""
     if not cluster.with_role(Role.MONITORING) or not alertmanager.receivers(cluster):
         raise UsageError(
             "the cluster sends no alerts",
@@ -60,7 +69,10 @@ def senders(cluster: Cluster, selected: tuple[Host, ...]) -> list[Host]:
 
 
 def send_test(run: Run, hosts: list[Host]) -> list[AlertDelivery]:
-    """Hosts that cannot be reached are in the run's report."""
+    """Send a test alert from each host, and return the result for each host and kind of receiver.
+
+    A host that cannot be reached has no result. Its failure is in the run's report.
+    """
     results: dict[str, list[AlertDelivery]] = {}
 
     def work(host: Host) -> None:
@@ -74,7 +86,10 @@ def send_test(run: Run, hosts: list[Host]) -> list[AlertDelivery]:
 
 
 def _errors(run: Run, host: Host) -> dict[str, str]:
-    """The error for each kind of receiver, "" if there was none."""
+    """Post a test alert to one host's Alertmanager, and wait for its counters to show the result.
+
+    Returns an error message for each integration, which is "" if the alert was delivered.
+    """
     cluster, receivers, started = run.cluster, alertmanager.receivers(run.cluster), time.monotonic()
 
     def output(command: str) -> list[str]:
@@ -84,26 +99,30 @@ def _errors(run: Run, host: Host) -> dict[str, str]:
     def counters() -> Counters:
         return read_counters(output(f"{alertmanager.ask(cluster, '/metrics')} | grep '^alertmanager_notif.*_total'"))
 
-    # The test alert does not pass through Prometheus, without which there would be no real ones.
+    # The test alert bypasses Prometheus, but real alerts come from there. So first check that it is running and set up
+    # to send them.
     ask_prometheus = configuration.ask_prometheus(cluster, "/api/v1/status/config")
     if not output(f"{ask_prometheus} | grep -oF {configuration.ALERTS_PASSWORD}"):
         fix = "run mesosctl bootstrap and mesosctl start-cluster"
         return dict.fromkeys(receivers, f"{configuration.SERVICE} is not running, or lacks the receivers; {fix}")
+
     before = counters()
     posted = output(alertmanager.ask(cluster, "/api/v2/alerts", _alert(cluster, host))) if before else []
     if not posted or " 200 " not in posted[0]:
         return dict.fromkeys(receivers, f"{alertmanager.SERVICE} does not answer; mesosctl bootstrap starts it")
+
     verdicts: dict[str, bool | None] = dict.fromkeys(receivers)
     while None in verdicts.values() and time.monotonic() - started < PATIENCE and not run.report.interrupted:
         time.sleep(1)
         change = counters() - before
         verdicts |= {name: verdict(change, name, receivers[name]) for name in receivers if verdicts[name] is None}
+
     log = output(alertmanager.recent_errors(round(time.monotonic() - started) + 5))
     return {name: _error(name, delivered, log) for name, delivered in verdicts.items()}
 
 
 def _error(integration: str, delivered: bool | None, log: list[str]) -> str:
-    """`delivered` is the result of `verdict`."""
+    """Return why an alert was not delivered, or "" if it was. `delivered` is the result of `judge_delivery`."""
     if delivered:
         return ""
     if reason := alertmanager.reason(integration, log):
@@ -114,6 +133,7 @@ def _error(integration: str, delivered: bool | None, log: list[str]) -> str:
 
 
 def read_counters(lines: list[str]) -> Counters:
+    """Parse lines of Alertmanager's `/metrics`, and add up the notification counters of each integration."""
     counters: Counters = Counter()
     for match in filter(None, map(_SAMPLE.fullmatch, lines)):
         counters[match[2], match[1]] += round(float(match[3]))
@@ -121,9 +141,10 @@ def read_counters(lines: list[str]) -> Counters:
 
 
 def verdict(change: Counters, integration: str, receivers: int) -> bool | None:
-    """Whether all receivers of a kind have taken their notifications; None while that is open.
+    """Return whether all `receivers` of an integration have accepted the alert, or None if that is not known yet.
 
-    The counters also include other alerts, so success needs every notification that has begun to have ended.
+    `change` is how much the counters have grown since the alert was posted. They also count other alerts, so success
+    requires that every notification which has begun has also been accepted.
     """
     if change[integration, "notifications_failed"]:
         return False
@@ -132,7 +153,7 @@ def verdict(change: Counters, integration: str, receivers: int) -> bool | None:
 
 
 def _alert(cluster: Cluster, host: Host) -> str:
-    """The label `test` keeps Alertmanager from taking it for a repetition."""
+    """Return the test alert as JSON. Its random label `test` keeps Alertmanager from dropping it as a repetition."""
     labels = {"alertname": alertmanager.TEST_ALERT, "cluster": cluster.name, "host": host.name, "severity": "none"}
     summary = f"This is a test from {host.name}, sent by mesosctl alert test. Nothing is wrong."
     return json.dumps([{"labels": labels | {"test": secrets.token_hex(4)}, "annotations": {"summary": summary}}])

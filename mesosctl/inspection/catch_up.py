@@ -1,4 +1,9 @@
-"""Fills this machine's cache from the servers, for commands that make no survey of their own."""
+"""Updates this machine's cached knowledge of a cluster from the cluster's servers.
+
+The servers (the hosts with ZooKeeper, a master or Marathon) keep the cluster's *record* and secrets. Each machine that
+runs mesosctl caches them in a state folder for that cluster. This module is for commands that do not gather the hosts'
+facts themselves, and so would otherwise work with a missing or outdated cache.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +23,10 @@ from mesosctl.tasks.safety_checks import identity as identity_checks
 
 
 def is_behind(cluster: Cluster) -> bool:
-    """Whether this machine can tell by itself that it lacks something: passwords, or what is known of a host."""
+    """Whether the cache visibly lacks something: the cluster's secrets, or information about a host of the inventory.
+
+    No host is contacted, so a cache that is merely outdated is not noticed.
+    """
     state = ClusterState(cluster.state_dir)
     if cluster.vault and not state.secrets.exists():
         return True
@@ -28,14 +36,16 @@ def is_behind(cluster: Cluster) -> bool:
 
 
 def catch_up(declared: DeclaredCluster) -> Record | None:
-    """Ask the servers, and return their record. The inventory has to be read again afterwards.
+    """Refresh the cache from the servers, and return their record. The caller must then read the inventory again.
 
-    None if no server answers, or if they are another cluster's. The command itself then says what is wrong.
+    Returns None if no server answers, or if the servers belong to another cluster. The command itself reports that
+    later.
     """
     cluster = resolve_cluster(declared)
     facts = _ask(cluster, identity.servers(cluster))
     if not facts:
         return None
+
     cluster = resolve_cluster(cache.adopt_recorded_name(cluster, facts) or cluster, facts, refresh_only=True)
     if identity_checks.refusals(cluster, facts):
         return None
@@ -44,14 +54,16 @@ def catch_up(declared: DeclaredCluster) -> Record | None:
 
 
 def leave_namesake(declared: DeclaredCluster) -> str:
-    """If the inventory has led to the folder of another cluster with the same name, give it its own.
+    """Give the cluster its own state folder, if it has been using that of another cluster with the same name.
 
-    Returns what the operator should know, or "" if it stays. Otherwise the inventory has to be read again.
+    Returns a note for the operator, and the caller must then read the inventory again. Returns "" if nothing had to
+    change.
     """
     cluster = resolve_cluster(declared)
     facts = _ask(cluster, cluster.hosts) if folder.is_in_doubt(cluster) else {}
     if not folder.must_move(cluster, facts):
         return ""
+
     others = some(sorted(folder.other_servers(cluster, facts)), "servers")
     note = (
         f"this machine knows another cluster named {cluster.name} ({others}), so this one keeps its passwords and "
@@ -63,7 +75,7 @@ def leave_namesake(declared: DeclaredCluster) -> str:
 
 
 def _ask(cluster: Cluster, hosts: Sequence[Host]) -> Mapping[str, Facts]:
-    """The facts of those hosts that can be verified, and that answer."""
+    """Return the facts of those hosts whose SSH host key can be verified, and that answer."""
     from mesosctl.transport import ssh  # importing Paramiko takes longer than many commands
     from mesosctl.transport.host_key_scan import verifiable
 

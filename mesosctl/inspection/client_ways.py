@@ -1,4 +1,8 @@
-"""The checks of `doctor` that request URLs, names and VIPs as clients do."""
+"""The part of `mesosctl doctor` that uses apps as a client would: by URL, by DNS name and by virtual IP (VIP).
+
+`run_probes` runs the probes of `probe_clients.py` on the hosts of the ingress and of the DNS service. `ClientWays`
+holds their results, and turns the failures into the problems that `doctor` lists.
+"""
 
 from __future__ import annotations
 
@@ -19,30 +23,42 @@ _URL_FIXES = {
         "and that no firewall keeps this host from the agent's port range"
     ),
 }
+"""Advice for a URL that is not served, by `UrlProbe.fault`."""
 _EXEMPT = (
     "`mesosctl proxy set` exempts them; if you set the agents' proxy yourself, add .mesos and "
     ".l4lb.thisdcos.directory to their no_proxy"
 )
+"""Advice for tasks that send the cluster's own DNS names to the proxy."""
 _HOST_LOOKUPS = (
     "they look names up as their host does: turn off nscd's cache of hosts, and keep `dns` or `resolve` for hosts in "
     "/etc/nsswitch.conf; otherwise `mesosctl logs mesos-names` may show why"
 )
+"""Advice for the case that only tasks outside of containers cannot resolve names."""
 _RESTART = "`mesosctl logs {0} --limit {1}` may show why; `mesosctl restart {0} --limit {1}` restarts it"
+"""The default advice, with placeholders for the service and the hosts."""
 
 
 @dataclass(frozen=True, slots=True)
 class ClientWays:
+    """The results of the probes for DNS names and VIPs (`names`), and for the ingress (`urls`)."""
+
     names: tuple[NameProbe, ...] = ()
     urls: tuple[UrlProbe, ...] = ()
 
     def causes(self, troubled_apps: Collection[str]) -> Iterator[Problem]:
-        """The problems that the probes found. Silent tasks of `troubled_apps` are already listed with a reason."""
+        """Yield one problem for each kind of failure that the probes found.
+
+        A task that does not answer is left out if its app is in `troubled_apps`, because `doctor` already lists that
+        app with a reason.
+        """
         if proxied := [probe for probe in self.names if probe.result is NameResult.PROXIED]:
             yield _cause("names-unusable", "tasks cannot use names or VIPs", proxied, "mesos-agent", _EXEMPT)
+
         if failed := [probe for probe in self.names if probe.failure and probe.result is not NameResult.PROXIED]:
             only_lookups = all((probe.client, probe.result) == ("command", NameResult.NO_NAME) for probe in failed)
             fix = _HOST_LOOKUPS if only_lookups else ""
             yield _cause("names-unusable", "tasks cannot use names or VIPs", failed, "mesos-names", fix)
+
         by_fault: dict[str, list[UrlProbe]] = {}
         for probe in self.urls:
             if probe.failure and not (probe.fault == "task" and probe.app in troubled_apps):
@@ -52,7 +68,10 @@ class ClientWays:
 
 
 def go(run: Run, faulty: Collection[str]) -> ClientWays:
-    """Run the probes, except on `faulty` hosts: there they would only time out and repeat a known fault."""
+    """Run the probes on the hosts with the role `names` or `ingress`, and return the results.
+
+    The hosts in `faulty` are left out, because a probe there would only time out and repeat a known fault.
+    """
 
     def program(host: Host) -> str:
         programs = {Role.NAMES: probe_clients.names_program(run.cluster), Role.INGRESS: probe_clients.urls_program()}
@@ -64,6 +83,7 @@ def go(run: Run, faulty: Collection[str]) -> ClientWays:
 
     hosts = [host for host in run.alive if host.name not in faulty and (host.has(Role.NAMES) or host.has(Role.INGRESS))]
     answers = ask(run, "clients", program, hosts=hosts) if hosts else {}
+
     names: list[NameProbe] = []
     urls: list[UrlProbe] = []
     for host in hosts:
@@ -75,6 +95,7 @@ def go(run: Run, faulty: Collection[str]) -> ClientWays:
 
 
 def _cause(id: str, what: str, failed: Sequence[NameProbe | UrlProbe], service: str, fix: str = "") -> Problem:
+    """Return one problem that lists the first few failed probes. Without `fix`, it advises to restart `service`."""
     hosts = tuple(dict.fromkeys(probe.host for probe in failed))
     lines = [f"{probe.host}: {probe.failure}" for probe in failed[:SHOWN]]
     if len(failed) > SHOWN:

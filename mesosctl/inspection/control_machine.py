@@ -1,6 +1,7 @@
-"""Finds out whether the fault is this control machine's: its inventory or its secrets are not the cluster's.
+"""Detects that the machine which runs mesosctl has an outdated inventory or outdated secrets for a cluster.
 
-Such a machine asks with the wrong protocol or password, and would take a healthy cluster for a broken one.
+Such a machine uses the wrong protocol or password, so a healthy cluster would look broken. `status` and `doctor` use
+this module to blame the machine instead of the cluster.
 """
 
 from __future__ import annotations
@@ -17,19 +18,25 @@ from mesosctl.tasks.safety_checks import authority, identity
 
 
 def question(cluster: Cluster) -> str:
-    """Shell commands that tell which authorities a host trusts."""
+    """Return the shell commands with which a host reports the certificate authorities (CAs) that it trusts."""
     return script("facts/authorities.sh", {"_conf": configuration_directory(cluster)})
 
 
 def out_of_date(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Problem | None:
-    """What this machine lacks, given the hosts' answers to the `question`."""
+    """Return a problem if this machine lacks something to manage the secured cluster, and otherwise None.
+
+    `answers` has each host's output of `build_ca_query`.
+    """
     trusted = {name: authorities(answer.first("authorities")) for name, answer in answers.items()}
     return authority.out_of_date(cluster, trusted)
 
 
 def misleads(refusal: Problem | None) -> bool:
-    """Whether the hosts' answers mean nothing. They ask their services with their own passwords, so only a wrong
-    inventory matters."""
+    """Whether a refusal of the identity checks means that the status which the hosts report is meaningless.
+
+    That is so only if the inventory is wrong. Outdated secrets do not matter, because each host queries its services
+    with its own passwords.
+    """
     return refusal is not None and refusal.id in (
         authority.CLUSTER_SECURED,
         identity.OTHER_CLUSTER,

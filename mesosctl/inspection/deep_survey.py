@@ -1,4 +1,8 @@
-"""The facts for `check` and `doctor`, for which the hosts connect to each other."""
+"""Gathers the detailed ("deep") facts about the hosts that `mesosctl check` and `mesosctl doctor` need.
+
+For these facts the hosts try to connect to each other. They must know each other's real addresses and SSH ports for
+that, so the facts may have to be gathered more than once.
+"""
 
 from __future__ import annotations
 
@@ -11,14 +15,19 @@ from mesosctl.tasks.network.ssh_ports import resolve_ssh_ports
 
 
 def gather_deeply(run: Run, *, prerequisites: bool = True) -> None:
-    """Fill the run's facts. Afterwards its cluster has the hosts' present addresses and SSH ports."""
+    """Fill `run.facts` with deep facts, and update `run.cluster` with the hosts' current addresses and SSH ports.
+
+    Findings that look like a wrong clock or a blocked port are measured again at the end.
+    """
     if not all(is_address(host.ip) for host in run.hosts):
-        run.gather()  # an alias would mean nothing to the other hosts
+        # Find the IP addresses first, because an SSH alias of this machine means nothing to the other hosts.
+        run.gather()
         _update_targets(run)
 
     run.gather(deep=True, prerequisites=prerequisites)
     tried = run.cluster
     _update_targets(run)
+    # If the facts have revealed other addresses or ports, the hosts have tried the wrong ones.
     if _targets(tried) != _targets(run.cluster):
         run.gather(deep=True, prerequisites=prerequisites)
 
@@ -26,10 +35,10 @@ def gather_deeply(run: Run, *, prerequisites: bool = True) -> None:
 
 
 def _update_targets(run: Run) -> None:
-    """Give the run's hosts the addresses and SSH ports at which they should try to reach each other.
+    """Update the run's cluster with the addresses and SSH ports at which the hosts should reach each other.
 
-    This is deliberately an intermediate state, and not `resolve_cluster`. The run has to keep this machine's own
-    passwords and certificates, or `doctor` could not report that they are out of date.
+    This deliberately does only a part of `resolve_cluster`. The run must keep this machine's own passwords and
+    certificates, or `doctor` could not report that they are out of date.
     """
     cluster = resolve_addresses(run.cluster, run.facts)
     run.continue_with(resolve_ssh_ports(cluster, run.facts))

@@ -1,9 +1,10 @@
 """Recognizes the two failures of ZooKeeper that no restart repairs: lost data, and a lost quorum.
 
-`status`, `doctor`, `start-cluster`, `bootstrap` and the recoveries all ask here, so that they agree.
+`status`, `doctor`, `start-cluster`, `bootstrap` and the `recover` commands all use this module, so that they agree.
+`facts` is what each reachable host has reported, by host name.
 
-Lost data show in the servers' directories only until ZooKeeper starts again, which systemd may do by itself. After that
-the agents are the witnesses: they run tasks of a Marathon whose framework id ZooKeeper does not have.
+Empty data directories show a loss only until ZooKeeper starts again, which systemd may do by itself. After that, the
+evidence is on the agents: they run tasks of a Marathon whose framework id is not in ZooKeeper.
 """
 
 from __future__ import annotations
@@ -28,30 +29,32 @@ from mesosctl.tasks.zookeeper.members import emptied, server_data
 
 LOST_DATA, NO_QUORUM = "zookeeper-data", "no-quorum"
 FRAMEWORK_NODE = f"/registry/{zlib.crc32(b'framework') % 64:02x}/framework"
-"""Below `marathon.zk_path`: where the bundled Marathon keeps its framework id."""
+"""The znode below `marathon.zk_path` in which mesosctl's own ("bundled") Marathon keeps its framework id."""
 ABANDONED_NODE = "/abandoned"
-"""Likewise: the ids of former Marathons whose state the operator has given up."""
+"""The znode below `marathon.zk_path` with the ids of former Marathons whose state the operator has given up."""
 CONNECT_SECONDS = 10
 
 
 def diagnose(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> tuple[Problem, ...]:
+    """Return a problem for a lost quorum and one for lost data, as far as they apply."""
     no_quorum = lost_quorum(cluster, facts, unreachable) or too_few_with_data(cluster, facts, unreachable)
     return tuple(filter(None, (no_quorum, lost_data(cluster, facts))))
 
 
 def serving(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Host]:
-    """The servers that take part in a quorum."""
+    """Return the hosts whose ZooKeeper server is part of a quorum."""
     servers = cluster.with_role(Role.ZOOKEEPER)
     return [host for host in servers if host.name in facts and facts[host.name].zookeeper.serves]
 
 
 def lost_quorum(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> Problem | None:
-    """Too few servers can be reached for a quorum, and they have the cluster's data."""
+    """Return a problem if too few servers are reachable for a quorum, but some of them still have the data."""
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     silent = [name for name in servers if name in unreachable]
     survivors = [name for name in servers if name in facts and server_data(cluster, facts[name]).commits]
     if not survivors or serving(cluster, facts) or len(servers) - len(silent) >= majority(len(servers)):
         return None
+
     return Problem(
         NO_QUORUM,
         tuple(silent),
@@ -63,15 +66,23 @@ def lost_quorum(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Colle
 
 
 def too_few_with_data(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> Problem | None:
-    """Enough servers can be reached for a quorum, but only with those that were reinstalled or emptied."""
+    """Return a problem if the reachable servers can form a quorum only with servers that were reinstalled or emptied.
+
+    Every server without facts must be known to be unreachable, and not merely left out of the run.
+    """
     servers = minority.find(cluster, facts)
     were_all_asked = servers and set(servers.silent) <= set(unreachable)
     return servers.problem(cluster) if servers and were_all_asked else None
 
 
 def lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
-    """No server has the cluster's state any more. One that can copy it from the others has lost nothing."""
+    """Return a problem if no ZooKeeper server has the cluster's state any more.
+
+    An empty server that can copy the state from the others is not a loss.
+    """
     servers = tuple(host.name for host in cluster.with_role(Role.ZOOKEEPER))
+
+    # A running ZooKeeper has lost its data if the agents run tasks of a Marathon that it does not know.
     if running := serving(cluster, facts):
         tasks = _forgotten_tasks(cluster, facts, running)
         if not tasks:
@@ -80,9 +91,12 @@ def lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
             f"it is running without the state of the Marathon that started {_described(tasks)}. They are still running"
         )
         return Problem(LOST_DATA, servers, evidence, RESTORE, title="ZooKeeper has lost its data")
+
+    # A stopped ZooKeeper has lost its data if its directories were emptied, and no server has any commits.
     directories = emptied(cluster, facts)
     if not directories or any(name not in facts or server_data(cluster, facts[name]).commits for name in servers):
         return None
+
     evidence = f"{', '.join(directories)} has no data on any server"
     if tasks := marathon_tasks(cluster, facts):
         evidence += f". The agents are still running {_described(tasks)}"
@@ -91,15 +105,16 @@ def lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
 
 
 def lost_with_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
-    """All servers are as new, although agents have worked for the cluster: the servers were reinstalled.
+    """Return a problem if no server has data although the cluster's agents have run, as after reinstalling all servers.
 
-    `bootstrap` is not refused, because it has to install them before anything can be restored.
+    This does not stop `bootstrap`, because it has to install the servers before anything can be restored.
     """
     servers = tuple(host.name for host in cluster.with_role(Role.ZOOKEEPER))
     if not servers or not facts.keys() >= set(servers) or serving(cluster, facts):
         return None
 
-    directories = (server_data(cluster, host) for host in facts.values())  # also of a server that is about to leave
+    # Look at all hosts, because a server that is about to leave the ensemble may still have the data.
+    directories = (server_data(cluster, host) for host in facts.values())
     agents = (host.mesos.agent for host in facts.values() if host.identity.record)
     if any(data.commits or data.unread for data in directories) or not any(agent and agent.started for agent in agents):
         return None
@@ -111,13 +126,16 @@ def lost_with_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem |
 
 
 def marathon_tasks(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Task]:
-    """The tasks of the cluster's Marathon and of its predecessors, from the checkpoints of bundled agents."""
+    """Return the tasks of the cluster's current and former Marathons, read from the bundled agents' checkpoints."""
     reports = (report_from_disk(name, host_facts.mesos) for name, host_facts in facts.items())
     return [task for report in reports for task in report.tasks if task.framework == framework(cluster)]
 
 
 def stored_frameworks(cluster: Cluster, servers: Sequence[Host] = ()) -> tuple[str, set[str]]:
-    """Marathon's framework id ("" if it has none), and the abandoned ones. Raises MesosctlError."""
+    """Return Marathon's framework id in ZooKeeper ("" if it has none), and the abandoned ids.
+
+    Raises MesosctlError if ZooKeeper cannot be read.
+    """
     from kazoo.exceptions import NoNodeError
 
     with zookeeper.session(cluster, servers, CONNECT_SECONDS) as client:
@@ -132,22 +150,30 @@ def stored_frameworks(cluster: Cluster, servers: Sequence[Host] = ()) -> tuple[s
 
 
 def _forgotten_tasks(cluster: Cluster, facts: Mapping[str, Facts], servers: Sequence[Host]) -> list[Task]:
+    """Return the Marathon tasks whose framework id ZooKeeper has neither as the current nor as an abandoned one.
+
+    The result is empty if that cannot be determined.
+    """
     marathons = [surveyed.mesos.marathon for surveyed in facts.values() if surveyed.mesos.marathon]
     tasks = marathon_tasks(cluster, facts)
     if not tasks or not marathons or not all(_keeps_state_there(cluster, surveyed) for surveyed in marathons):
         return []
+
     try:
         current, abandoned = stored_frameworks(cluster, servers)
     except MesosctlError:
-        return []  # a wrong login or a failing server, which other checks name
+        # The login is wrong or a server is failing. Other checks report that.
+        return []
+
     if any(task.framework_id == current for task in tasks):
-        # A stopped agent may have missed the end of a framework, and ends those tasks once it registers.
+        # A stopped agent may have missed the end of an old framework. It stops those tasks once it registers again, so
+        # they prove nothing.
         tasks = [task for task in tasks if AGENT in facts[task.host].running]
     return [task for task in tasks if task.framework_id not in (current, *abandoned)]
 
 
 def _keeps_state_there(cluster: Cluster, marathon: Configured) -> bool:
-    """Whether a Marathon has its framework id where `stored_frameworks` looks for it."""
+    """Whether a Marathon keeps its framework id where `read_framework_ids` looks for it."""
     in_zookeeper = marathon.flags.get("internal_store_backend", "zk") == "zk"
     return marathon.runtime == "bundled" and in_zookeeper and marathon.zk_path == cluster.marathon.zk_path
 

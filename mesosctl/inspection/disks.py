@@ -1,4 +1,8 @@
-"""How full the file systems are that the cluster writes to, for `status` and `doctor`."""
+"""Reports the file systems that are full or filling up, for `mesosctl status` and `mesosctl doctor`.
+
+Only the file systems that the cluster's services write to are measured. `build_query` makes the shell script for a
+host, and `parse_answer` reads its output.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,10 @@ MAKE_ROOM = "free some space there; services that exited because of it restart a
 
 
 def question(cluster: Cluster, host: Host) -> str:
-    """A MOUNT disk is left out: it belongs to one app, which may fill it on purpose."""
+    """Return the shell script that prints the free space of the file systems that a host's services write to.
+
+    An agent's MOUNT disks are left out, because each belongs to one app, which may fill it on purpose.
+    """
     folders, has_docker = data_folders(cluster, host), False
     if host.has(Role.AGENT):
         agent = cluster.agent(host)
@@ -31,7 +38,7 @@ def question(cluster: Cluster, host: Host) -> str:
 
 
 def read(answer: PrintedValues) -> dict[str, DiskSpace]:
-    """The file systems, by their mount points."""
+    """Return the space on each file system by mount point, from the output of `build_query`."""
     disks = {}
     for line in answer.all("space"):
         *figures, mount_point = line.split(maxsplit=4)
@@ -46,7 +53,10 @@ def full(disks: Mapping[str, DiskSpace]) -> Iterator[Problem]:
 
 
 def warnings(cluster: Cluster, hosts: Iterable[HostStatus]) -> list[Problem]:
-    """The disks that are not full yet. An agent removes cheap things at this point, so those were not enough."""
+    """Return a warning for each disk that is filling up, but not full yet.
+
+    An agent already deletes dispensable files at that level, so the warning means that this was not enough.
+    """
     problems = (problem for status in hosts for problem in find_problems(cluster, status).values())
     return merged(problem for problem in problems if problem.id == FILLING)
 
@@ -83,7 +93,7 @@ def _filling(host: Host, mount_point: str, space: DiskSpace, headroom: float) ->
 
 
 def agent_headroom(cluster: Cluster, host: Host) -> float:
-    """The part of its disks that the host's agent keeps free; 0 if it has no agent."""
+    """Return the fraction of its disks that the host's agent tries to keep free, or 0 if the host has no agent."""
     if not host.has(Role.AGENT):
         return 0.0
     with suppress(KeyError, ValueError):

@@ -1,7 +1,10 @@
-"""Finds out why a cluster is not healthy: causes first, each with its evidence and the command that fixes it.
+"""Works out the causes that `mesosctl doctor` reports for an unhealthy cluster, each with evidence and a fix.
 
-It works on the results of the preflight check and of `status`. Problems that another cause explains are left out: a
-service on a full disk, or a quorum that is lost because its hosts cannot be reached.
+Its input is the hosts' facts, the findings of `mesosctl check`, and the result of `mesosctl status`. `doctor_run.py`
+collects these, and adds the causes that need further requests.
+
+Symptoms of another cause are left out, such as a service that fails on a full disk, or a quorum that is lost because
+its hosts are unreachable. For that purpose, many functions here get `explained`: the hosts that already have a cause.
 """
 
 from __future__ import annotations
@@ -51,17 +54,21 @@ CHECKS = {
     "names": "names do not resolve",
     "proxy": "the proxy refuses the login",
 }
-"""The preflight checks whose errors keep a running cluster from its work, in this order and with their titles."""
+"""The ids of those findings of `mesosctl check` that stop a running cluster from working, with their titles.
+
+They are reported in this order.
+"""
 COMMANDS = {
     NO_SPACE: "`mesosctl exec --limit {hosts} 'du -h /var | sort -h | tail'` shows the largest folders",
     "clock-skew": "`mesosctl check --fix --limit {hosts}` starts one if none is running",
     "ports": "`mesosctl exec --limit {hosts} ss -ltnp` shows what is listening",
     "unregistered": "`mesosctl logs mesos-agent --limit {hosts}` shows why",
 }
-"""Commands that help with causes whose fix is the operator's decision."""
+"""Commands that help to investigate a cause which has no single fix, by the id of the cause."""
 
 
 ENDS_SOON = "certificate expires soon"
+"""The title of a cause that has not broken anything yet."""
 
 
 def diagnose(
@@ -72,11 +79,16 @@ def diagnose(
     now: datetime | None = None,
     certificates: Mapping[str, str] | None = None,
 ) -> list[Problem]:
-    """The causes, those that explain others first. `certificates` are those that the hosts have installed."""
+    """Return the causes of a cluster's trouble. Those that explain others come first.
+
+    `findings` come from `mesosctl check`. `certificates` has the PEM certificate that each host has installed.
+    """
     now = now or datetime.now(UTC)
     lost, checks = status.disasters or list(_lost_data(cluster, facts)), list(_checks(findings))
     reverted = list(_reverted(cluster, facts))
     declared = list(_certificates(cluster, now))
+
+    # First come the causes that can make services fail.
     causes = [
         *lost,
         *checks,
@@ -87,22 +99,26 @@ def diagnose(
         *_installed(certificates or {}, _hosts(declared), now),
         *_paths(cluster, facts),
     ]
-    if not status.disasters:  # the rest would be their symptoms
+
+    # Then come the services, on hosts without a cause so far. If ZooKeeper has lost its data or its quorum, all of
+    # these would be symptoms.
+    if not status.disasters:
         causes += _services(status, faulty_hosts(causes))
         causes += _agents(status, faulty_hosts(causes))
         causes += _health(cluster, status, faulty_hosts(causes))
         causes += _orphans(status)
         causes += unfinished_upgrade.problems(status.hosts)
+
     return [_with_command(_in_inventory_order(cluster, cause)) for cause in merged(causes)]
 
 
 def faulty_hosts(causes: Iterable[Problem]) -> set[str]:
-    """The hosts on which something is broken already. A certificate that has yet to expire breaks nothing."""
+    """Return the hosts on which these causes have broken something. A certificate that expires soon does not count."""
     return _hosts(cause for cause in causes if cause.title != ENDS_SOON)
 
 
 def effects(status: ClusterStatus) -> list[str]:
-    """What the causes mean for the whole cluster, a line each."""
+    """Return the consequences of ZooKeeper's failure for the whole cluster, as lines of text, or an empty list."""
     ensemble = status.healths.get("ensemble")
     if status.disasters:
         return ["Running tasks are not affected, but none of them is replaced if it ends"]
@@ -114,7 +130,9 @@ def effects(status: ClusterStatus) -> list[str]:
 
 
 def installed_certificates(run: Run) -> dict[str, str]:
-    """The certificate on each host, as PEM. A host that missed a renewal has another one than this machine."""
+    """Return the certificate on each host as PEM. On a host that missed a renewal, it differs from this machine's
+    copy.
+    """
     if not run.cluster.mesos.tls:
         return {}
     path = shlex.quote(f"{configuration_directory(run.cluster)}/certificate.pem")
@@ -128,12 +146,13 @@ def _hosts(causes: Iterable[Problem]) -> set[str]:
 
 
 def _with_command(cause: Problem) -> Problem:
+    """Return the cause with its command from `COMMANDS`, if any, appended to the fix."""
     command = COMMANDS.get(cause.id, "").format(hosts=",".join(cause.hosts[:SHOWN]))
     return replace(cause, fix="; ".join(filter(None, (cause.fix, command))))
 
 
 def _lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """ZooKeeper servers without the data that they had."""
+    """Yield a cause for ZooKeeper servers that have lost the data which they had."""
     kept = any(server_data(cluster, host_facts).commits for host_facts in facts.values())
     for directory, names in emptied(cluster, facts).items():
         evidence = f"{directory} is empty" + ("; other servers have the data" if kept else "")
@@ -142,30 +161,35 @@ def _lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem
 
 
 def _reverted(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Yield a cause for the hosts that still use secrets which a rotation has replaced."""
     if hosts := authority.behind(cluster, facts):
         yield Problem(authority.RETIRED_SECRETS, hosts, authority.BEHIND, BOOTSTRAP, title="outdated secrets")
 
 
 def _checks(findings: Iterable[Problem]) -> Iterator[Problem]:
+    """Return the errors among the findings that `CHECKS` lists, in its order and with its titles."""
     errors = [finding for finding in findings if finding.severity is Severity.ERROR]
     return (replace(error, title=title) for id, title in CHECKS.items() for error in errors if error.id == id)
 
 
 def _problems(status: ClusterStatus, explained: set[str], checks: Iterable[Problem]) -> Iterator[Problem]:
-    """Full and missing disks, and services that keep exiting; not those that exit because of a disk or a port that is
-    taken, or on hosts whose trouble is explained."""
+    """Yield the problems that `status` found on each host, such as services that keep exiting, without symptoms.
+
+    A host with a full or missing disk reports only that. Any other host in `explained` reports nothing. A problem is
+    also left out if it is a symptom of one of the failed `checks`, such as a port that is in use.
+    """
     failed = {(check.id, name) for check in checks for name in check.hosts}
     for host in status.hosts:
         of_disks = [problem for problem in host.problems if problem.id in (NO_SPACE, NOT_MOUNTED)]
         for problem in of_disks or ([] if host.host in explained else host.problems):
-            # `work_causes` names these last, because they explain nothing else on the host.
+            # `work_causes` reports these at the end, because they explain nothing else on the host.
             comes_last = problem.id in (acme.CAUSE, set_aside.CAUSE, DOCKER_STOPPED)
             if not comes_last and (problem.symptom_of, host.host) not in failed:
                 yield problem
 
 
 def _certificates(cluster: Cluster, now: datetime) -> Iterator[Problem]:
-    """Of the certificates that this machine would install."""
+    """Yield the causes for the certificates that this machine would install: expired, expiring or invalid ones."""
     if cluster.secure:
         yield from _of_vault(cluster, now)
     elif tls := cluster.mesos.tls:
@@ -176,7 +200,9 @@ def _certificates(cluster: Cluster, now: datetime) -> Iterator[Problem]:
 
 
 def _of_vault(cluster: Cluster, now: datetime) -> Iterator[Problem]:
-    """Certificates of a secured cluster that end, and changes of its security that were not finished."""
+    """Yield the causes in a secured cluster's stored secrets: expiring certificates, and unfinished changes of
+    security.
+    """
     stored = vault.read(ClusterState(cluster.state_dir))
     certified = stored.hosts if stored else {}
     ends = {name: datetime.fromtimestamp(certificate.until, UTC) for name, certificate in certified.items()}
@@ -184,6 +210,7 @@ def _of_vault(cluster: Cluster, now: datetime) -> Iterator[Problem]:
     for name, end in ends.items():
         if cause := _ending(end, name, fix, now):
             yield cause
+
     if cluster.moving:
         evidence = "the inventory has `secure: moving`: requests without a password are still accepted"
         yield Problem("moving", (), evidence, "mesosctl secure", title="not completely secured")
@@ -210,6 +237,7 @@ def _certificate(pem: str, host: str, fix: str, now: datetime) -> Iterator[Probl
 
 
 def _ending(end: datetime, host: str, fix: str, now: datetime) -> Problem | None:
+    """Return a cause if a certificate has expired or will expire soon, and otherwise None."""
     if end - now > EXPIRES_SOON:
         return None
     what = "expired certificate" if end <= now else ENDS_SOON
@@ -217,9 +245,10 @@ def _ending(end: datetime, host: str, fix: str, now: datetime) -> Problem | None
 
 
 def _ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Servers that are configured for another ensemble than the inventory declares."""
+    """Yield a cause for each ZooKeeper server that is configured for other members than the inventory declares."""
     ensemble = {host.address.strip("[]") for host in cluster.with_role(Role.ZOOKEEPER)}
     split = {name: refusal for refusal in zookeeper_split.refusals(cluster, facts) for name in refusal.hosts}
+
     for name, host_facts in facts.items():
         peers = {peer.address.strip("[]") for peer in host_facts.zookeeper.peers.values()}
         if name in split:
@@ -230,9 +259,14 @@ def _ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem
 
 
 def _paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Programs that keep their state, or look for the masters, at another path than the inventory declares."""
+    """Yield a cause for each program that uses another path in ZooKeeper than the inventory declares.
+
+    That is the path at which a master or Marathon keeps its state, or at which an agent or Marathon looks for the
+    masters.
+    """
 
     def configured(role: Role) -> dict[str, Configured]:
+        """Return the current configuration of a role's program on each host that has it."""
         programs = {
             name: getattr(host_facts.mesos, role) for name, host_facts in facts.items() if cluster.host(name).has(role)
         }
@@ -248,11 +282,14 @@ def _paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         for name, path in paths.items():
             if path != declared:
                 fix = f"`{BOOTSTRAP} --accept {refusal}` gives up what is stored at {path}"
+                # Unless most hosts use the declared path, it may be the inventory that is wrong.
                 if not most_agree:
                     fix = f"if the cluster's state is there, set `{key}.zk_path: {path}` in the inventory; {fix}"
                 yield Problem(
                     "zk-path", (name,), f"{role} uses {path}, the inventory declares {declared}", fix, title=what
                 )
+
+    # A path that some master really uses is accepted here, because that master has been reported above.
     known = {"", cluster.mesos.zk_path, *(program.zk_path for program in configured(Role.MASTER).values())}
     for role in (Role.AGENT, Role.MARATHON):
         for name, program in configured(role).items():
@@ -262,10 +299,11 @@ def _paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _agents(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
-    """Agents that run, and are not registered although a master leads."""
+    """Yield a cause for each agent that is running, but is not registered although a master leads."""
     masters = status.healths.get("masters")
     if not (isinstance(masters, Masters) and masters.leaders):
         return
+
     for host in status.hosts:
         standing = host.standings.get(Role.AGENT)
         if standing and not standing.state.works and host.host not in explained:
@@ -274,7 +312,7 @@ def _agents(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
 
 
 def _services(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
-    """Services that do not run, on hosts without another problem."""
+    """Yield a cause for each service that is missing, stopped or disabled, on hosts without another cause."""
     for host in status.hosts:
         if host.host in explained:
             continue
@@ -292,7 +330,7 @@ def _services(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
 
 
 def _health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
-    """Components that are not healthy although their hosts have no problem listed above."""
+    """Yield a cause for each unhealthy component, unless one of its hosts or another component explains that."""
     unasked = frozenset(host.host for host in status.hosts if host.failure)
     for component in COMPONENTS:
         health = status.healths.get(component.probe.summary_key)
@@ -315,12 +353,13 @@ def _health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Ite
 
 
 def _sound_hosts(component: Component, status: ClusterStatus) -> set[str]:
+    """Return the hosts whose own report shows that they are not to blame for a component's trouble."""
     standings = {host.host: host.standings.get(component.role) for host in status.hosts}
     return {name for name, standing in standings.items() if standing and not component.probe.is_at_fault(standing)}
 
 
 def _only_misses_agents(cluster: Cluster, health: Health, explained: set[str]) -> bool:
-    """Whether this is about masters that would be healthy with the agents that are already listed."""
+    """Whether `health` is that of the masters, and they lack only agents whose hosts already have a cause."""
     if not isinstance(health, Masters):
         return False
     absent = [host for host in cluster.with_role(Role.AGENT) if host.name in explained]
@@ -328,16 +367,22 @@ def _only_misses_agents(cluster: Cluster, health: Health, explained: set[str]) -
 
 
 def _orphans(status: ClusterStatus) -> Iterator[Problem]:
-    """Frameworks that are gone. Marathon is not among them while it is listed as a cause of its own."""
+    """Yield a cause if a master has disconnected frameworks, whose tasks have no owner.
+
+    An unhealthy Marathon that is not subscribed does not count, because it is reported as a cause of its own.
+    """
     masters, marathons = status.healths.get("masters"), status.healths.get("marathon")
     address = masters.address if isinstance(masters, Masters) else "MASTER"
+
     for host in status.hosts:
         state = host.standings.get(Role.MASTER)
         if not isinstance(state, MasterState):
             continue
+
         ownerless = state.disconnected
         if marathons and not marathons.healthy and "marathon" not in (state.subscribed or ()):
             ownerless -= 1
+
         if ownerless > 0:
             evidence = f"{plural(state.disconnected, 'framework')} disconnected; {address}/frameworks has the ids"
             fix = (
@@ -348,6 +393,7 @@ def _orphans(status: ClusterStatus) -> Iterator[Problem]:
 
 
 def _in_inventory_order(cluster: Cluster, cause: Problem) -> Problem:
+    """Return the cause with its hosts in the order of the inventory."""
     order = {host.name: place for place, host in enumerate(cluster.hosts)}
     return replace(cause, hosts=tuple(sorted(cause.hosts, key=lambda name: order.get(name, -1))))
 

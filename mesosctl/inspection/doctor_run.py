@@ -1,4 +1,8 @@
-"""All that `doctor` does: looks at the hosts, asks the services, and probes the agents."""
+"""Runs `mesosctl doctor`: gathers the hosts' facts, queries the services, probes the agents, and lists the causes.
+
+A *cause* is a problem that keeps the cluster from being healthy, with its evidence and a fix. `examine` is the entry
+point. It starts with the causes from `doctor.py`, and adds those of the other modules of this package.
+"""
 
 from __future__ import annotations
 
@@ -40,17 +44,26 @@ from mesosctl.tasks.safety_checks import authority, identity, state_folder
 
 @dataclass(frozen=True, slots=True)
 class Examination:
+    """Everything that `doctor` has found out, for printing."""
+
     status: ClusterStatus
     causes: tuple[Problem, ...]
-    """Those that explain others come first."""
+    """Why the cluster is unhealthy. The causes that explain others come first."""
     probes: tuple[AgentProbe, ...]
+    """The result of launching a test task on each agent."""
     ways: ClientWays = field(default_factory=ClientWays)
+    """The results of requesting apps by URL, DNS name and virtual IP."""
     old_proxy_tasks: Sequence[OutdatedTask] = ()
-    """They are no fault of the cluster, and may not use the proxy at all."""
+    """Tasks that still have old proxy settings. They are not a fault of the cluster, and may not use the proxy at
+    all.
+    """
     warnings: Sequence[Problem] = ()
-    """What will become a cause if nothing is done. The cluster is still healthy."""
+    """Problems that will become causes if nothing is done. The cluster still counts as healthy."""
     overloaded: Sequence[OverloadedHost] = ()
-    """Neither a cause nor a warning, because a load may pass in a minute. It can explain answers that came too late."""
+    """Hosts with a very high load, which can explain answers that came too late.
+
+    This is neither a cause nor a warning, because the load may pass in a minute.
+    """
 
     @property
     def healthy(self) -> bool:
@@ -58,7 +71,11 @@ class Examination:
 
 
 def examine(run: Run, *, probe: bool) -> Examination:
-    """Raises KeyboardInterrupt."""
+    """Examine the cluster of a run, and return its status, the causes of its trouble, and warnings.
+
+    With `probe`, this also launches a test task on each agent and requests the apps as a client would. Raises
+    KeyboardInterrupt if the run is interrupted while the facts and the status are gathered.
+    """
     gather_deeply(run, prerequisites=False)
     cluster = run.cluster
     proxy.gather(run)
@@ -66,18 +83,26 @@ def examine(run: Run, *, probe: bool) -> Examination:
     status = with_disasters(run, gather(run))
     if run.report.interrupted:
         raise KeyboardInterrupt
+
+    # If the inventory does not describe these hosts, every other finding would be misleading.
     own_faults = identity.refusals(cluster, run.facts)
     if own_faults and control_machine.misleads(own_faults[0]):
         return Examination(ClusterStatus(hosts=()), tuple(map(_cause, own_faults)), ())
+
     failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
     causes = diagnose(cluster, run.facts, faults(cluster, run.facts, failures), status, certificates=certificates)
-    if not own_faults:  # otherwise the master may be that of another cluster
+    # After a refusal, the master may be that of another cluster, so it is not asked.
+    if not own_faults:
         causes = lost_agents.explain(cluster, status, causes)
+
+    # Test the cluster from end to end.
     may_probe = probe and not own_faults and not status.disasters
     probes = _probes(run, status, causes) if may_probe else []
     ways = client_ways.go(run, faulty_hosts(causes)) if may_probe else ClientWays()
     causes = [cause for cause in causes if not work_causes.repeats_probes(cause, cluster, run.facts, probes)]
-    # A host that has moved is still registered at its former address.
+
+    # Add the remaining causes. An agent whose host has a new address is still registered at the old one, and must not
+    # be reported as unlisted too.
     unlisted = () if any(cause.id == "address" for cause in causes) else status.unlisted
     causes = [*map(_cause, own_faults), *unlisted, *work_causes.of_authority(cluster, status), *causes]
     agents = proxy_processes.gather(run, with_tasks=True)
@@ -88,19 +113,24 @@ def examine(run: Run, *, probe: bool) -> Examination:
     causes += work_causes.of_docker(cluster, run.facts, status)
     if not status.disasters:
         causes += work_causes.of_cut_off_agents(status, _hostnames(cluster, causes))
+
     orphans = orphaned_volumes.find(cluster, run.facts, status)
     causes += orphans.causes()
-    if all(cause.title == ENDS_SOON for cause in causes):  # otherwise these may be mere symptoms
+    # With any other cause, stuck apps may be mere symptoms.
+    if all(cause.title == ENDS_SOON for cause in causes):
         causes += work_causes.of_stuck_apps(cluster, status, _crowded_out(cluster, status))
     causes += work_causes.of_standstills(status)
     causes += state_folder.twins(cluster)
 
+    # Add details to the causes, and collect the warnings.
     volume_lines = largest_volumes.find(run, status.hosts)
     causes = largest_volumes.add_to(causes, volume_lines)
     warnings = largest_volumes.add_to(disks.warnings(cluster, status.hosts), volume_lines)
     warnings += empty_volumes.find_warnings(cluster, status)
-    if status.green:  # otherwise a server may not answer, and agents may be missing
+    # In an unhealthy cluster, a server may not answer and agents may be missing.
+    if status.green:
         warnings += spread.warnings(cluster)
+
     return Examination(
         status,
         tuple(causes),
@@ -113,32 +143,42 @@ def examine(run: Run, *, probe: bool) -> Examination:
 
 
 def _crowded_out(cluster: Cluster, status: ClusterStatus) -> set[str]:
-    """The apps that wait for resources which other tasks have. Marathon sees only offers, so the master is asked."""
+    """Return the ids of the apps that wait for resources which other tasks are using.
+
+    The master is asked for this, because Marathon sees only the offers of free resources.
+    """
     waiting = {app.id for app in status.troubled if app.cause == "resources"}
     if not waiting:
         return set()
+
     try:
         with closing(ClusterApis(cluster, via_ssh=True)) as apis:
             current, agents = workloads.read(apis.marathon), apis.master().agents()
     except MesosctlError:
-        return set()  # they are still listed as waiting
+        # The apps are still reported as waiting, only without this detail.
+        return set()
     return {id for id in waiting & current.keys() if is_crowded_out(current[id], agents)}
 
 
 def _hostnames(cluster: Cluster, causes: Sequence[Problem]) -> set[str]:
-    """The hosts of these causes, also by the names under which their agents register."""
+    """Return the names of the hosts of these causes, and also the names under which their agents register."""
     names = {name for cause in causes for name in cause.hosts}
     return names | {agent_hostname(cluster, host) for host in cluster.hosts if host.name in names}
 
 
 def _cause(refusal: Problem) -> Problem:
+    """Return a refusal of the identity checks as a cause, with `doctor`'s id and title."""
     if refusal.id == authority.CLUSTER_SECRETS:
         return replace(refusal, id="secrets", title="missing secrets")
     return replace(refusal, id="identity", title="the inventory does not match the hosts")
 
 
 def _probes(run: Run, status: ClusterStatus, causes: Sequence[Problem]) -> list[AgentProbe]:
-    """Agents whose host has a known fault are left out: their probe would only wait, and then repeat it."""
+    """Launch a test task on the agents, and return a result for each.
+
+    An agent whose host has a known fault is reported as not probed, because its probe would only wait and then repeat
+    that fault.
+    """
     faulty = faulty_hosts(causes)
     down = {host.host for host in status.hosts if host.failure}
     standings = {host.host: host.standings.get(Role.MASTER) for host in status.hosts}
@@ -146,6 +186,7 @@ def _probes(run: Run, status: ClusterStatus, causes: Sequence[Problem]) -> list[
     idle = {name for name, standing in standings.items() if standing and not standing.state.leads}
     masters = [host for host in run.cluster.with_role(Role.MASTER) if host.name not in down | idle]
     marathons = [host for host in run.cluster.with_role(Role.MARATHON) if host.name not in down]
+
     agents = [host for host in run.hosts if host.has(Role.AGENT)]
     probed = probe_agents(run.cluster, [host for host in agents if host.name not in faulty], masters, marathons)
     by_host = {probe.host: probe for probe in probed}

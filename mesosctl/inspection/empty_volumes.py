@@ -1,4 +1,8 @@
-"""What `doctor` and `restore --app` say about an app that got an empty volume in place of a lost one."""
+"""Warns about apps that got an empty persistent volume because their old one was lost.
+
+Marathon records each such loss. `mesosctl doctor` shows it as a warning for a week, and `mesosctl restore --app` uses
+the same description.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +21,13 @@ from mesosctl.tasks.marathon.component import Marathons
 
 ID = "started-empty"
 WARNED_SECONDS = 7 * 86400
-"""The warning ends by itself, because an app may get its data elsewhere, as a replica does."""
+"""How long after a loss the warning is shown. It ends by itself, because an app such as a replica may get its data back
+elsewhere.
+"""
 
 
 def describe_loss(loss: LostVolume) -> str:
-    """Return a sentence that begins with the app."""
+    """Return a sentence for the operator that says which app has lost its volume, why and when."""
     verb = "started" if loss.has_started else "will start"
     when = time.strftime("%Y-%m-%d %H:%M", time.localtime(loss.at))
     return printable(f"{loss.app} {verb} with an empty volume: {loss.message} on {when}")
@@ -37,7 +43,8 @@ def find_warnings(cluster: Cluster, status: ClusterStatus) -> list[Problem]:
         with closing(ClusterApis(cluster, via_ssh=True)) as apis:
             losses = Residents(apis.marathon).list_lost()
     except MesosctlError:
-        return []  # other findings say why Marathon does not answer
+        # Other findings explain why Marathon does not answer.
+        return []
     return [_warn_of(loss) for loss in losses if time.time() - loss.at < WARNED_SECONDS]
 
 

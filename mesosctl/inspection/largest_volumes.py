@@ -1,4 +1,8 @@
-"""Adds the largest persistent volumes to what `doctor` reports about a disk that is filling up or full."""
+"""Adds the largest persistent volumes to what `mesosctl doctor` reports about a disk that is filling up or full.
+
+`describe_troubled_disks` measures the volumes and makes a line of text for each such disk. `add_to` appends these lines
+to the problems.
+"""
 
 from __future__ import annotations
 
@@ -19,15 +23,15 @@ from mesosctl.support.text import SHOWN, printable_line
 from mesosctl.tasks.status import HostStatus
 
 VolumeLines = Mapping[tuple[str, str], str]
-"""A line of evidence for each disk, by the name of its host and the text of its problem."""
+"""A line of text about each disk's largest volumes. The key is the host's name and the text of the disk's problem."""
 
 MOST_VOLUMES = 3
 
 
 def find(run: Run, hosts: Sequence[HostStatus]) -> VolumeLines:
-    """Describe the largest volumes on each disk that has a problem.
+    """Return a line about the largest volumes for each disk that has a problem.
 
-    Measuring reads every directory of a volume, so only the agents with such a disk are asked.
+    Only the agents with such a disk are asked, because measuring a volume reads all of its directories.
     """
     troubled = {status.host: disks for status in hosts if (disks := find_problems(run.cluster, status))}
     volumes = _measure_volumes(run, [host for host in run.alive if host.name in troubled and host.has(Role.AGENT)])
@@ -58,7 +62,7 @@ def add_to(problems: Iterable[Problem], lines: VolumeLines) -> list[Problem]:
 
 
 def describe_largest(volumes: Iterable[StoredVolume]) -> str:
-    """List the few volumes that hold most, as in `data of /db, 412 MB (200 MB are reserved)`."""
+    """Return a list of the largest few volumes as text, such as `data of /db, 412 MB (200 MB are reserved)`."""
     descriptions = []
     for volume in sorted(volumes, key=lambda volume: volume.used_bytes or 0, reverse=True)[:MOST_VOLUMES]:
         name = f"{volume.container_path} of {volume.app}" if volume.app else volume.id
@@ -70,7 +74,10 @@ def describe_largest(volumes: Iterable[StoredVolume]) -> str:
 
 
 def _measure_volumes(run: Run, agents: Sequence[Host]) -> dict[str, list[StoredVolume]]:
-    """Return the volumes of at least a megabyte, by host. An agent that does not answer is a cause of its own."""
+    """Return the volumes of at least a megabyte, by host.
+
+    Errors are ignored, because `doctor` reports an agent that does not answer as a separate problem.
+    """
     volumes: dict[str, list[StoredVolume]] = {}
     if not agents:
         return volumes
@@ -83,6 +90,7 @@ def _measure_volumes(run: Run, agents: Sequence[Host]) -> dict[str, list[StoredV
 
 
 def _ask_for_mount_points(volumes: Sequence[StoredVolume]) -> str:
+    """Return the shell commands that print the index and the mount point of each volume."""
     return "".join(
         f'tell mount_point "{index} $(timeout 10 df --output=target -- {shlex.quote(volume.path)} 2>&1 | sed 1d)"\n'
         for index, volume in enumerate(volumes)

@@ -1,7 +1,11 @@
-"""The logs of a service from all its hosts, files and journals, as entries that can be sorted by time.
+"""Reads or follows a service's logs on all its hosts, for `mesosctl logs`.
 
-Formats: ISO 8601 date and time with comma and milliseconds at the beginning of a line (`ISO8601` of logback and log4j),
-in the host's own time zone; `short-unix` of journalctl(1). A line without a time belongs to the entry before it.
+The script `logs.sh` prints lines from the service's log file and from its systemd journal. This module parses their
+timestamps, so that the lines of all hosts can be sorted by time.
+
+A line of a file begins with an ISO 8601 date and time with milliseconds, in the host's time zone (`ISO8601` of logback
+and log4j). A line of the journal has the format `short-unix` of journalctl(1). A line without a timestamp continues the
+entry before it.
 """
 
 from __future__ import annotations
@@ -22,15 +26,17 @@ from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 
 IN_FILE = re.compile(r"(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d:\d\d)[,.](\d{3})\s*")
+"""Matches the timestamp at the beginning of a line of a log file."""
 IN_JOURNAL = re.compile(r"(\d+\.\d+) \S+ ")
+"""Matches the timestamp and host name at the beginning of a line of the journal."""
 UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 FOLLOWED_FOR = 365 * 86400.0
-"""Seconds that a log is followed, unless someone ends it."""
+"""The time limit for following a log, in seconds. In practice the user interrupts it first."""
 LONGEST_AGE = 50 * 365 * 86400
-"""Seconds. That is older than any log, and still after 1970."""
+"""The largest age for `--since`, in seconds. It is older than any log, but still leads to a time after 1970."""
 
 Since = datetime | timedelta
-"""A time, or an age. Each host measures an age on its own clock, which has also dated its log."""
+"""The value of `--since`: a time, or an age. Each host applies an age to its own clock, which also dated its log."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -47,7 +53,7 @@ class LogLine:
 
 
 def service_named(name: str) -> Component:
-    """The component with that service or role. Raises UsageError if there is none."""
+    """Return the component whose service or role has this name. Raises UsageError if there is none."""
     for component in COMPONENTS:
         if {name, name.removesuffix("s")} & {component.service, component.role}:
             return component
@@ -56,7 +62,7 @@ def service_named(name: str) -> Component:
 
 
 def parse_since(text: str) -> Since:
-    """`10m`, `2h`, `3d`, or a local date and time in ISO 8601. Raises UsageError."""
+    """Parse an age such as `10m`, `2h` or `3d`, or a local date and time in ISO 8601. Raises UsageError."""
     if match := re.fullmatch(r"(\d+)([smhd])", text):
         return timedelta(seconds=min(int(match[1]) * UNITS[match[2]], LONGEST_AGE))
     try:
@@ -69,7 +75,10 @@ def parse_since(text: str) -> Since:
 
 
 class LogReader(PrintedValues):
-    """Turns the lines that logs.sh prints into entries."""
+    """Parses the output of logs.sh on one host, and calls `take` with a `LogLine` for each line of a log.
+
+    `mask` hides secrets in a line. `nonce` is the prefix that marks the script's own output.
+    """
 
     def __init__(self, host: str, nonce: str, mask: Callable[[str], str], take: Callable[[LogLine], None]) -> None:
         super().__init__(nonce)
@@ -77,21 +86,26 @@ class LogReader(PrintedValues):
         self._mask = mask
         self._take = take
         self._last = {"file": 0.0, "journal": 0.0}
+        """The latest timestamp from each of the two sources, or 0 before the first."""
 
     def line(self, line: str) -> None:
+        """Handle one line of the script's output. Lines that are not from a log are left to the base class."""
         key, _, text = line.removeprefix(self._prefix).partition(" ")
         if not line.startswith(self._prefix) or key not in self._last:
             super().line(line)
             return
+
         match = (IN_FILE if key == "file" else IN_JOURNAL).match(text)
         if match:
             self._last[key] = self._file_time(match) if key == "file" else float(match[1])
             text = text[match.end() :]
         elif not self._last[key]:
-            return  # the rest of an entry that began before the requested time
+            # This is the rest of an entry that began before the requested time.
+            return
         self._take(LogLine(time=self._last[key], host=self._host, text=self._mask(text), follows=not match))
 
     def _file_time(self, match: re.Match[str]) -> float:
+        """Return a log file's timestamp as seconds since 1970, using the time zone that the host has reported."""
         zone = self.first("zone") or "+0000"
         offset = timedelta(hours=int(zone[1:3]), minutes=int(zone[3:5])) * (-1 if zone[0] == "-" else 1)
         moment = datetime.fromisoformat(f"{match[1]}T{match[2]}.{match[3]}")
@@ -99,7 +113,7 @@ class LogReader(PrintedValues):
 
 
 def read(run: Run, component: Component, *, count: int, since: Since | None) -> list[LogLine]:
-    """The last `count` lines of each host's file and journal, in the order of time."""
+    """Return the last `count` lines of the log file and the journal on each host, sorted by time."""
     entries: list[LogLine] = []
     _on_hosts(run, component, entries.append, count=count, since=since, follow=False)
     return sorted(entries, key=lambda entry: entry.time)
@@ -125,6 +139,7 @@ def _on_hosts(
     since: Since | None,
     follow: bool,
 ) -> None:
+    """Run logs.sh on the component's hosts in parallel, and call `take` with each line from those hosts' threads."""
     body = script(
         "inspection/logs.sh",
         {

@@ -1,7 +1,8 @@
-"""What `doctor` advises for an agent that neither this machine nor the master can reach.
+"""Improves the advice of `mesosctl doctor` for an agent that neither this machine nor the master can reach.
 
-A failed SSH connection alone may be the fault of the route from this machine. If the master has lost the agent too,
-the host itself is down or cut off, and the operator needs to know how to continue without it.
+A failed SSH connection alone may be due to the route from this machine. If the master has lost the agent too, the host
+itself is down or cut off. The operator then needs to know how to continue without it, above all if apps have persistent
+volumes there.
 """
 
 from __future__ import annotations
@@ -24,7 +25,9 @@ from mesosctl.tasks.marathon.component import Marathons
 from mesosctl.tasks.mesos.master import Masters
 
 _NO_ANSWER = ("unreachable", "timeout")
-"""The failures of SSH that a host without power causes. With a refusal or a failed login, something has answered."""
+"""The SSH failures that a host without power causes. A refused connection or a failed login means that something
+answered.
+"""
 
 
 def format_restore_command(apps: Iterable[str]) -> str:
@@ -34,7 +37,10 @@ def format_restore_command(apps: Iterable[str]) -> str:
 
 
 def explain(cluster: Cluster, status: ClusterStatus, causes: Sequence[Problem]) -> list[Problem]:
-    """Return the causes, with other evidence and advice for each unreachable host that the master has lost too."""
+    """Return the causes, with new evidence and advice for each unreachable host whose agent the master has lost too.
+
+    Each such host gets a cause of its own. Nothing changes if the master cannot be asked.
+    """
     silent = {host.host for host in status.hosts if host.failure and host.failure.cause in _NO_ANSWER}
     agents = [host for host in cluster.with_role(Role.AGENT) if host.name in silent]
     masters = status.healths.get("masters")
@@ -70,7 +76,7 @@ def explain(cluster: Cluster, status: ClusterStatus, causes: Sequence[Problem]) 
 
 
 def _list_residents(cluster: Cluster, status: ClusterStatus, apis: ClusterApis) -> Sequence[Resident] | None:
-    """Return the instances that have volumes, or None if Marathon does not say."""
+    """Return the app instances that have persistent volumes, or None if Marathon cannot be asked."""
     if not cluster.with_role(Role.MARATHON):
         return ()
 
@@ -97,7 +103,7 @@ def _is_lost(host: Host, hostnames: Collection[str], roster: AgentRoster, *, has
 
 
 def _advise(host: str, apps: Sequence[str] | None) -> str:
-    """Return the way out. `apps` have volumes on the host; None if that is unknown."""
+    """Return the advice for a lost host. `apps` are the apps with volumes on it, or None if that is unknown."""
     opening = "start the host, or repair its network. If it is permanently lost"
     remove = f"mesosctl remove {host} --force"
     if apps is None:

@@ -1,4 +1,8 @@
-"""What `doctor` says of the volumes that a new framework id of Marathon has orphaned."""
+"""Finds orphaned persistent volumes for `mesosctl doctor`.
+
+A volume is orphaned if Marathon created it under an earlier framework id. Its data is intact, but no instance will get
+it again. That is a cause of trouble if an instance is still waiting for the volume, and otherwise only a warning.
+"""
 
 from __future__ import annotations
 
@@ -23,8 +27,9 @@ SHOWN = 5
 @dataclass(frozen=True, slots=True)
 class OrphanedVolumes:
     awaited: Sequence[Volume] = ()
-    """An instance still counts on them, and will never start."""
+    """The volumes that an instance is still waiting for. That instance will never start."""
     left_over: Sequence[Volume] = ()
+    """The volumes that no instance is waiting for. They only take up space."""
 
     def causes(self) -> list[Problem]:
         if not self.awaited:
@@ -47,7 +52,11 @@ class OrphanedVolumes:
 
 
 def find(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) -> OrphanedVolumes:
-    """Only agents with volumes are asked. Without a working Marathon its id is unknown, and other causes say why."""
+    """Ask the agents that have volumes, and return the orphaned ones.
+
+    Nothing is found while Marathon is unhealthy, because its framework id is then unknown. `doctor` reports that as a
+    separate cause.
+    """
     marathons = status.healths.get("marathon")
     with_volumes = (name for name, host in facts.items() if host.mesos.volume_paths or host.mesos.reserved_paths)
     holders = [host for host in map(cluster.host, with_volumes) if host.has(Role.AGENT)]
@@ -67,11 +76,12 @@ def find(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) ->
 
 
 def _awaited(apis: ClusterApis, volumes: Sequence[Volume], status: ClusterStatus) -> set[str]:
-    """The ids of the volumes that Marathon's instances count on."""
+    """Return the ids of the volumes that Marathon's instances expect to use."""
     try:
         sites = (resident.site for resident in Residents(apis.marathon).list())
         return {volume.id for site in sites if site for volume in site.volumes}
     except ResidentsUnsupported:
+        # This Marathon cannot list its instances' volumes, so assume that an app in trouble waits for its own.
         waiting = {app.id for app in status.troubled}
         return {volume.id for volume in volumes if volume.app in waiting}
 

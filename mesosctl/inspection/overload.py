@@ -1,4 +1,8 @@
-"""Finds the hosts that have far more work than processors. They answer slowly, which is not a fault in itself."""
+"""Finds the hosts whose load average is far higher than their number of CPUs.
+
+Such a host answers slowly. That is not a fault in itself, but `mesosctl doctor` mentions it because it can explain
+timeouts.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,7 @@ from dataclasses import dataclass
 from mesosctl.facts import Facts
 
 OVERLOADED_FROM = 4.0
-"""The load average of the last minute, per processor."""
+"""A host counts as overloaded from this one-minute load average per CPU."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,8 @@
-"""How a browser on the control machine opens the pages of a cluster that only SSH reaches."""
+"""Works out the SSH tunnels with which a browser can open the web UIs of Marathon and Mesos.
+
+`mesosctl status` prints them for a cluster that this machine can reach only through SSH. This module does not open any
+tunnel itself.
+"""
 
 from __future__ import annotations
 
@@ -18,19 +22,21 @@ from mesosctl.transport.route import Routes, Way
 FIRST_UNPRIVILEGED_PORT = 1024
 LAST_PORT = 65535
 INSTEAD_OF_PRIVILEGED = 8000
-"""Added to a port that only root could listen on: 443 becomes 8443."""
+"""What is added to a port that only root may listen on, so that 443 becomes 8443."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ForwardedPage:
+    """The SSH tunnel to one web UI."""
+
     title: str
     via: str
     """The name of the host to log in to."""
     port: int
-    """On this machine."""
+    """The local port on this machine."""
     scheme: str
     server: str
-    """The address and port at which `via` reaches it."""
+    """The address and port at which the host `via` reaches the web UI."""
 
     @property
     def forwarding(self) -> str:
@@ -39,13 +45,16 @@ class ForwardedPage:
 
     @property
     def url(self) -> str:
-        """The certificates of servers are valid for localhost."""
+        """The URL for the browser. HTTPS works too, because the servers' certificates are valid for localhost."""
         return f"{self.scheme}://localhost:{self.port}"
 
 
 def forwarded_pages(cluster: Cluster, status: ClusterStatus) -> list[ForwardedPage]:
-    """The pages that need a tunnel, at the leaders: another master would redirect to an address that is of no use
-    here, and another Marathon would send no events."""
+    """Return a tunnel for each web UI that this machine cannot reach directly.
+
+    The tunnels lead to the leaders. Another master would redirect the browser to an address that it cannot reach, and
+    another Marathon would send no events.
+    """
     marathon = _leader(cluster, status.healths.get("marathon"))
     master = _leader(cluster, status.healths.get("masters"))
     routes = Routes(cluster)
@@ -58,7 +67,8 @@ def forwarded_pages(cluster: Cluster, status: ClusterStatus) -> list[ForwardedPa
         pages.append(ForwardedPage(title=title, via=via.name, port=port, scheme=server.scheme, server=server.netloc))
 
     if marathon and routes.way(marathon) is not Way.DIRECT:
-        # One login is enough if the firewall admits the master's host to Marathon.
+        # If the leading master's host also runs a Marathon, the firewall lets it reach the leading one. One SSH login
+        # then serves both tunnels.
         via = master if master and master.has(Role.MARATHON) else marathon
         forward("Marathon", endpoints.url(cluster, marathon, Role.MARATHON), via)
     if master and routes.way(master) is not Way.DIRECT:
@@ -71,14 +81,18 @@ def _leader(cluster: Cluster, health: object) -> Host | None:
 
 
 def _local_port(remote: int, *, taken: Container[int]) -> int:
-    """ssh carries on if a port is in use, as by `mesosctl dev`, and the browser would then send the password there."""
+    """Return a free local port for a tunnel, as close to the remote port as possible.
+
+    The port must really be free, and not used by `mesosctl dev`, for example. ssh would carry on without the tunnel,
+    and the browser would send the password to the other program.
+    """
     usual = remote if remote >= FIRST_UNPRIVILEGED_PORT else remote + INSTEAD_OF_PRIVILEGED
     candidates = range(usual, LAST_PORT + 1)
     return next((port for port in candidates if port not in taken and not is_in_use(port)), usual)
 
 
 def is_in_use(port: int) -> bool:
-    """Whether a program of this machine listens there."""
+    """Whether a program on this machine listens on the port."""
     try:
         socket.create_server(("127.0.0.1", port)).close()
     except OSError as error:

@@ -1,6 +1,8 @@
-"""Probes for `doctor` and `verify` that act as clients: they request each URL at an ingress host, a name and a VIP.
+"""Probes with which `mesosctl doctor` and `mesosctl verify` use a cluster as its clients do.
 
-Each probe is a sh program for a host, and a function that reads what it prints.
+The *names* probe resolves a DNS name and connects to a virtual IP (VIP), both as a plain command task would and as a
+container would. The *URL* probe requests each app's URL from an ingress host. Each probe consists of a function that
+builds a shell program for a host, and one that parses the program's output.
 """
 
 from __future__ import annotations
@@ -24,9 +26,11 @@ _URLS_SECONDS = 45
 
 
 class NameResult(StrEnum):
+    """The outcome of the names probe for one kind of client. `_NAME_FAILURES` describes those that are failures."""
+
     PASSED = "passed"
     PASSED_WITHOUT_VIP = "passed-without-vip"
-    """There is no VIP, or the runtime is older than 0.4."""
+    """The name resolved. No VIP was tried, because there is none or the runtime is older than 0.4."""
     NO_CONTAINER = "no-container"
     NO_ROUTE = "no-route"
     NO_NAME = "no-name"
@@ -45,6 +49,8 @@ _NAME_FAILURES = {
 
 @dataclass(frozen=True, slots=True)
 class NameProbe:
+    """The result of the names probe for one kind of client on one host."""
+
     host: str
     client: str
     """`command` or `container`."""
@@ -56,27 +62,35 @@ class NameProbe:
 
     @property
     def failure(self) -> str:
+        """A description of the failure, or "" if there was none."""
         return f"{_CLIENTS[self.client]} {_NAME_FAILURES[self.result]}" if self.result in _NAME_FAILURES else ""
 
 
 @dataclass(frozen=True, slots=True)
 class UrlProbe:
+    """The result of requesting one URL of an app from one ingress host."""
+
     host: str
     """The ingress host."""
     app: str
     url: str
     """The host name and the path."""
     fault: str
-    """`connection`, `certificate`, `route`, `no-task` or `task`; "" if a task has answered."""
+    """Where the request failed: `connection`, `certificate`, `route`, `no-task` or `task`. It is "" on success."""
     message: str
 
     @property
     def failure(self) -> str:
-        """An app without a ready task may be suspended; otherwise it is reported as an app."""
+        """A description of the failure, or "" if there was none.
+
+        An app without a ready task does not count. It is either suspended on purpose, or is reported as a troubled app
+        elsewhere.
+        """
         return "" if self.fault in ("", "no-task") else printable(f"{self.url} of {self.app}: {self.message}")
 
 
 def names_program(cluster: Cluster) -> str:
+    """Return the shell program of the names probe. It prints a line `CLIENT RESULT` for each kind of client."""
     variables = {
         "link": names.SERVICE,
         "resolver": names.network_of(cluster.names).resolver,
@@ -94,11 +108,16 @@ def read_names(host: str, printed: str) -> list[NameProbe]:
 
 
 def urls_program() -> str:
-    """A runtime older than 0.4 has no probe, and exits with the status for an unknown option."""
+    """Return the shell program of the URL probe, which prints JSON.
+
+    A runtime older than 0.4 has no such probe, and exits with status 2 for the unknown option. The program then prints
+    an empty result.
+    """
     return f'timeout {_URLS_SECONDS} sh -c {shlex.quote(ingress.PROBE)} 2>/dev/null || [ $? != 2 ] || echo "{{}}"'
 
 
 def read_urls(host: str, printed: str) -> list[UrlProbe]:
+    """Parse the output of the URL probe. Output that is not JSON becomes a single failure for all apps."""
     try:
         results = json.loads(printed).get("names", ())
     except ValueError:

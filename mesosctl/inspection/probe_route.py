@@ -1,4 +1,8 @@
-"""How the probe of the agents reaches a cluster: over SSH, with a login to masters and Marathon's hosts only."""
+"""Makes the network connections that the agent probes (`agent_probes.py`) need, over SSH.
+
+It logs in only to the masters and to Marathon's hosts. Requests to masters and agents are tunnelled through a master,
+and Marathon's hosts test whether they can connect to the probe's tasks.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,7 @@ from mesosctl.transport.route import Routes
 from mesosctl.transport.tunnel import Forwarder
 
 _AT_ONCE = 128
+"""How many connections a host tries at the same time."""
 _KNOCK = f"""\
 knock() {{
 	_said=$(LC_ALL=C timeout {CONNECT_SECONDS:g} bash -c 'exec 3<>"/dev/tcp/$0/$1"' "$1" "$2" 2>&1)
@@ -27,9 +32,12 @@ knock() {{
 	esac
 }}
 """
+"""A shell function `knock ADDRESS PORT` that tries a TCP connection, and reports the reason if it fails."""
 
 
 class SshRoute:
+    """The implementation of `agent_probes.ProbeRoute` that uses SSH."""
+
     def __init__(self, cluster: Cluster) -> None:
         self._masters = {host.address: host for host in cluster.with_role(Role.MASTER)}
         self._master_port = cluster.mesos.master.port
@@ -38,10 +46,17 @@ class SshRoute:
         self._via: Host | None = None
         """The master that was dialled last, which is the leader once one is found."""
         self._direct = False
+        """Whether tunnelling has failed, so that all further connections are made directly."""
 
     def dial(self, host: str, port: int) -> socket.socket:
+        """Return a socket to a master or an agent, tunnelled through the master that was dialled last.
+
+        If the tunnel does not even reach that master itself, this and all later connections are made directly, unless
+        the address is reachable only inside the cluster.
+        """
         if port == self._master_port and host in self._masters:
             self._via = self._masters[host]
+
         if self._via and not self._direct:
             try:
                 return self._forwarder.dial_from(self._via, host, port)
@@ -52,16 +67,19 @@ class SshRoute:
         return dial_directly(host, port)
 
     def knock(self, source: Host, targets: Sequence[tuple[str, int]]) -> Mapping[tuple[str, int], str]:
+        """Connect from the host `source` to each address and port. Returns the targets that failed, with the reason."""
         lines = [
             f"knock {sh(address)} {port} &\n" + ("" if number % _AT_ONCE else "wait\n")
             for number, (address, port) in enumerate(targets, 1)
         ]
+
         nonce = secrets.token_hex(8)
         answer = PrintedValues(nonce)
         program = assemble([TELL, _KNOCK, *lines, "wait\n"], nonce=nonce, write=False)
         self._forwarder.connection(source).run(program, answer.line, timeout=60 + len(targets))
         if not answer.complete:
             raise TransportError("connection-lost", "the connection was lost", host=source.name)
+
         blocked = (line.split(" ", 2) for line in answer.all("blocked"))
         return {(address, int(port)): reason for address, port, reason in blocked}
 

@@ -1,4 +1,8 @@
-"""Launches the probe's task on agents, from what the master offers. So it never takes the place of another task."""
+"""A minimal Mesos scheduler that launches one test task on each agent, for the probes in `agent_probes.py`.
+
+The task, `probe_task.sh`, only listens on a port. It uses resources that the master offers, so it never displaces
+another task.
+"""
 
 from __future__ import annotations
 
@@ -16,25 +20,32 @@ from mesosctl.support.text import without_unprintable
 
 Json = dict[str, Any]
 NAME = "mesosctl-probe"
-"""Of the framework, and the beginning of its tasks' ids. The bundled runtime keeps no history of these."""
+"""The framework's name, and the prefix of its task ids. mesosctl's own Mesos keeps no history of such tasks."""
 NEEDS = {"cpus": 0.01, "mem": 32.0}
+"""The resources of one task, besides a port."""
 OFFER_SECONDS = 5.0
+"""How long to wait for offers."""
 LAUNCH_SECONDS = 30.0
+"""How much longer to wait for the launched tasks to run."""
 _STARTING = ("TASK_STAGING", "TASK_STARTING")
 _NOT_THE_AGENT = ("REASON_TASK_UNAUTHORIZED", "REASON_INVALID_OFFERS")
-"""Reasons for a task's end that say nothing of its agent."""
+"""Reasons for a task's failure that are not the agent's fault."""
 
 
 @dataclass(slots=True)
 class ProbeTask:
+    """The test task for one agent. It is pending until one of `running`, `failure` and `skipped` is set."""
+
     host: Host
     agent_id: str
     id: str = field(default_factory=lambda: f"{NAME}.{secrets.token_hex(6)}")
     port: int = 0
-    """0 until it is launched."""
+    """The port that the task listens on. It is 0 until the task is launched."""
     running: bool = False
     failure: str = ""
+    """Why the agent could not run the task."""
     skipped: str = ""
+    """Why the agent could not be tested, which is not its fault."""
 
     @property
     def pending(self) -> bool:
@@ -42,12 +53,19 @@ class ProbeTask:
 
 
 def launch(framework: TransientFramework, tasks: Mapping[str, ProbeTask], pool: Executor) -> None:
-    """Returns when none of the tasks (by agent id) is pending. Raises MesosctlError."""
+    """Launch the tasks, which are given by agent id, and wait until each is running, has failed or is skipped.
+
+    The results are stored in the tasks. A task that gets no suitable offer in time is skipped, and one that does not
+    start in time has failed. Calls to the master are made in `pool`. Raises MesosctlError if the framework itself
+    fails.
+    """
     calls: list[Future[None]] = []
     began = time.monotonic()
+
     while pending := [task for task in tasks.values() if task.pending]:
         unplaced = [task for task in pending if not task.port]
         left = began + OFFER_SECONDS + (0 if unplaced else LAUNCH_SECONDS) - time.monotonic()
+
         if event := framework.next_event(left):
             calls += [pool.submit(framework.call, kind, **fields) for kind, fields in _answers(event, tasks)]
         elif unplaced:
@@ -55,14 +73,20 @@ def launch(framework: TransientFramework, tasks: Mapping[str, ProbeTask], pool: 
                 task.skipped = "the master offers none of its unreserved resources"
         else:
             for call in calls:
-                call.result()  # a call that failed is not the agent's fault
+                # Raise the error of a failed call, so that the agent is not blamed for it.
+                call.result()
             for task in pending:
                 task.failure = f"the task was not running after {LAUNCH_SECONDS:g} s"
+
     pool.submit(framework.call, "SUPPRESS")
 
 
 def _answers(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple[str, Json]]:
-    """Note an event, and yield the calls that answer it."""
+    """Update the tasks from an event of the master, and yield the type and fields of each call that answers it.
+
+    An offer is accepted for its agent's task, or else declined. A status update is acknowledged, and may decide a
+    task's result.
+    """
     unused = []
     for offer in event.get("offers", {}).get("offers", ()):
         task = tasks.get(offer["agent_id"]["value"])
@@ -73,9 +97,11 @@ def _answers(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple[str,
             unused.append(offer["id"])
     if unused:
         yield "DECLINE", {"offer_ids": unused, "filters": {"refuse_seconds": 600}}
+
     status = event.get("update", {}).get("status", {})
     if "uuid" in status:
         yield "ACKNOWLEDGE", {key: status[key] for key in ("agent_id", "task_id", "uuid")}
+
     task = tasks.get(status.get("agent_id", {}).get("value"))
     if task and task.pending and status["state"] not in _STARTING:
         told = without_unprintable(status.get("message") or status["state"])
@@ -88,7 +114,10 @@ def _answers(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple[str,
 
 
 def _task_info(task: ProbeTask, offer: Json) -> Json | None:
-    """The task on this offer, with its port set; None if the offer is too small."""
+    """Return the TaskInfo that launches the task on an offer, and set `task.port`.
+
+    Returns None if the offer has too few unreserved resources, or no port.
+    """
     free = {
         offered["name"]: offered
         for offered in offer.get("resources", ())
@@ -102,6 +131,7 @@ def _task_info(task: ProbeTask, offer: Json) -> Json | None:
     )  # apps that ask for a certain port seldom choose the last
     resources = [{**free[name], "scalar": {"value": need}} for name, need in NEEDS.items()]
     resources.append({**free["ports"], "ranges": {"range": [{"begin": task.port, "end": task.port}]}})
+
     variables = {"PORT0": str(task.port), "ANY": "::" if ":" in task.host.address else "0.0.0.0"}
     command = {
         "value": importlib.resources.files(__package__).joinpath("probe_task.sh").read_text(),
