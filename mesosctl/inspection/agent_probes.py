@@ -95,8 +95,8 @@ def probe_over(
 
     def connect(url: str) -> HttpServer:
         # For a master's URL, this is the same as `login`.
-        shown = endpoints.agent_login(cluster, url)
-        return HttpServer(url, login=shown, authorities=endpoints.authorities(cluster), dial=route.dial)
+        server_login = endpoints.agent_login(cluster, url)
+        return HttpServer(url, login=server_login, authorities=endpoints.authorities(cluster), dial=route.dial)
 
     urls = [endpoints.url(cluster, host, Role.MASTER) for host in masters]
     info = {"name": NAME, "user": cluster.hardening.task_user or cluster.marathon.flags.get("mesos_user", "root")}
@@ -124,9 +124,9 @@ def probe_over(
 
 def _task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> ProbeTask:
     """Return the probe task for a host. It is marked as skipped if the host's agent cannot run it."""
-    own = (listed for listed in registered if host.name == listed.hostname or _address(listed) == host.address)
+    matching = (listed for listed in registered if host.name == listed.hostname or _address(listed) == host.address)
     # An agent that got a new id is listed twice for a while, so prefer the connected entry.
-    agent = max(own, key=lambda listed: listed.connected, default=None)
+    agent = max(matching, key=lambda listed: listed.connected, default=None)
 
     task = ProbeTask(host, agent.id if agent else "")
     if agent and agent.deactivated:
@@ -156,11 +156,11 @@ def _read_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], HttpSe
         return AgentProbe(name, verdict, task.failure or task.skipped)
 
     instance = Instance(task=task.id, state="TASK_RUNNING", host=name, ports=(task.port,), agent=task.agent_id)
-    end = time.monotonic() + LOG_SECONDS
+    deadline = time.monotonic() + LOG_SECONDS
     with closing(connect(endpoints.url(cluster, task.host, Role.AGENT))) as server:
         tail = Tail(server, instance, "stdout")
         try:
-            while time.monotonic() < end:
+            while time.monotonic() < deadline:
                 for line in tail.more():
                     if line == _LISTENING:
                         return None
@@ -188,7 +188,7 @@ def _knock(
     blocked = {}
     for task, target in zip(tasks, targets, strict=True):
         if reasons := {name: failed[target] for name, failed in failures.items() if target in failed}:
-            told = f"{', '.join(reasons)} cannot connect: {min(reasons.values())}"
-            message = f"a task listens on port {task.port}, but {told}"
+            detail = f"{', '.join(reasons)} cannot connect: {min(reasons.values())}"
+            message = f"a task listens on port {task.port}, but {detail}"
             blocked[task.host.name] = AgentProbe(task.host.name, ProbeVerdict.PORT, message)
     return blocked

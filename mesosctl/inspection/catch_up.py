@@ -79,9 +79,9 @@ def _ask(cluster: Cluster, hosts: Sequence[Host]) -> Mapping[str, Facts]:
     from mesosctl.transport import ssh  # importing Paramiko takes longer than many commands
     from mesosctl.transport.host_key_scan import verifiable
 
-    known = verifiable(cluster, hosts)
-    if not known:
+    verifiable_hosts = verifiable(cluster, hosts)
+    if not verifiable_hosts:
         return {}
-    with Run(cluster, ssh.SshTransport(cluster), action="read the record", hosts=known) as run:
+    with Run(cluster, ssh.SshTransport(cluster), action="read the record", hosts=verifiable_hosts) as run:
         run.gather()
     return run.facts

@@ -63,8 +63,8 @@ class ClientWays:
         for probe in self.urls:
             if probe.failure and not (probe.fault == "task" and probe.app in troubled_apps):
                 by_fault.setdefault(probe.fault, []).append(probe)
-        for fault, alike in by_fault.items():
-            yield _cause("url-not-served", "URLs are not served", alike, "mesos-ingress", _URL_FIXES.get(fault, ""))
+        for fault, probes in by_fault.items():
+            yield _cause("url-not-served", "URLs are not served", probes, "mesos-ingress", _URL_FIXES.get(fault, ""))
 
 
 def go(run: Run, faulty: Collection[str]) -> ClientWays:
@@ -94,10 +94,10 @@ def go(run: Run, faulty: Collection[str]) -> ClientWays:
     return ClientWays(tuple(names), tuple(urls))
 
 
-def _cause(id: str, what: str, failed: Sequence[NameProbe | UrlProbe], service: str, fix: str = "") -> Problem:
+def _cause(id: str, title: str, failed: Sequence[NameProbe | UrlProbe], service: str, fix: str = "") -> Problem:
     """Return one problem that lists the first few failed probes. Without `fix`, it advises to restart `service`."""
     hosts = tuple(dict.fromkeys(probe.host for probe in failed))
     lines = [f"{probe.host}: {probe.failure}" for probe in failed[:SHOWN]]
     if len(failed) > SHOWN:
         lines.append(f"and {len(failed) - SHOWN} more")
-    return Problem(id, hosts, "\n".join(lines), fix or _RESTART.format(service, ",".join(hosts[:SHOWN])), title=what)
+    return Problem(id, hosts, "\n".join(lines), fix or _RESTART.format(service, ",".join(hosts[:SHOWN])), title=title)

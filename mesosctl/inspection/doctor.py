@@ -86,7 +86,7 @@ def diagnose(
     now = now or datetime.now(UTC)
     lost, checks = status.disasters or list(_lost_data(cluster, facts)), list(_checks(findings))
     reverted = list(_reverted(cluster, facts))
-    declared = list(_certificates(cluster, now))
+    certificate_causes = list(_certificates(cluster, now))
 
     # First come the causes that can make services fail.
     causes = [
@@ -95,8 +95,8 @@ def diagnose(
         *reverted,
         *_ensembles(cluster, facts),
         *_problems(status, _hosts([*lost, *reverted]), checks),
-        *declared,
-        *_installed(certificates or {}, _hosts(declared), now),
+        *certificate_causes,
+        *_installed(certificates or {}, _hosts(certificate_causes), now),
         *_paths(cluster, facts),
     ]
 
@@ -153,10 +153,10 @@ def _with_command(cause: Problem) -> Problem:
 
 def _lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a cause for ZooKeeper servers that have lost the data which they had."""
-    kept = any(server_data(cluster, host_facts).commits for host_facts in facts.values())
+    is_data_left = any(server_data(cluster, host_facts).commits for host_facts in facts.values())
     for directory, names in emptied(cluster, facts).items():
-        evidence = f"{directory} is empty" + ("; other servers have the data" if kept else "")
-        fix = f"{BOOTSTRAP}, then mesosctl start-cluster" if kept else zookeeper_members.RESTORE
+        evidence = f"{directory} is empty" + ("; other servers have the data" if is_data_left else "")
+        fix = f"{BOOTSTRAP}, then mesosctl start-cluster" if is_data_left else zookeeper_members.RESTORE
         yield Problem("zookeeper-data", tuple(names), evidence, fix, title="ZooKeeper has lost its data")
 
 
@@ -180,8 +180,8 @@ def _problems(status: ClusterStatus, explained: set[str], checks: Iterable[Probl
     """
     failed = {(check.id, name) for check in checks for name in check.hosts}
     for host in status.hosts:
-        of_disks = [problem for problem in host.problems if problem.id in (NO_SPACE, NOT_MOUNTED)]
-        for problem in of_disks or ([] if host.host in explained else host.problems):
+        disk_problems = [problem for problem in host.problems if problem.id in (NO_SPACE, NOT_MOUNTED)]
+        for problem in disk_problems or ([] if host.host in explained else host.problems):
             # `work_causes` reports these at the end, because they explain nothing else on the host.
             comes_last = problem.id in (acme.CAUSE, set_aside.CAUSE, DOCKER_STOPPED)
             if not comes_last and (problem.symptom_of, host.host) not in failed:
@@ -205,10 +205,10 @@ def _of_vault(cluster: Cluster, now: datetime) -> Iterator[Problem]:
     """
     stored = vault.read(ClusterState(cluster.state_dir))
     certified = stored.hosts if stored else {}
-    ends = {name: datetime.fromtimestamp(certificate.until, UTC) for name, certificate in certified.items()}
-    fix = renewal(cluster, {name for name, end in ends.items() if end <= now})
-    for name, end in ends.items():
-        if cause := _ending(end, name, fix, now):
+    expiries = {name: datetime.fromtimestamp(certificate.until, UTC) for name, certificate in certified.items()}
+    fix = renewal(cluster, {name for name, expiry in expiries.items() if expiry <= now})
+    for name, expiry in expiries.items():
+        if cause := _ending(expiry, name, fix, now):
             yield cause
 
     if cluster.moving:
@@ -228,20 +228,20 @@ def _installed(certificates: Mapping[str, str], explained: set[str], now: dateti
 
 def _certificate(pem: str, host: str, fix: str, now: datetime) -> Iterator[Problem]:
     try:
-        end = x509.load_pem_x509_certificate(pem.encode()).not_valid_after_utc
+        expiry = x509.load_pem_x509_certificate(pem.encode()).not_valid_after_utc
     except ValueError as error:
         yield Problem("certificate", (host,), str(error), fix, title="invalid certificate")
         return
-    if cause := _ending(end, host, fix, now):
+    if cause := _ending(expiry, host, fix, now):
         yield cause
 
 
-def _ending(end: datetime, host: str, fix: str, now: datetime) -> Problem | None:
+def _ending(expiry: datetime, host: str, fix: str, now: datetime) -> Problem | None:
     """Return a cause if a certificate has expired or will expire soon, and otherwise None."""
-    if end - now > EXPIRES_SOON:
+    if expiry - now > EXPIRES_SOON:
         return None
-    what = "expired certificate" if end <= now else ENDS_SOON
-    return Problem("certificate", (host,), f"valid until {end:%Y-%m-%d}", fix, title=what)
+    title = "expired certificate" if expiry <= now else ENDS_SOON
+    return Problem("certificate", (host,), f"valid until {expiry:%Y-%m-%d}", fix, title=title)
 
 
 def _ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
@@ -272,7 +272,7 @@ def _paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
         }
         return {name: program for name, program in programs.items() if program}
 
-    what = "wrong path in ZooKeeper"
+    title = "wrong path in ZooKeeper"
     for role, key, declared, refusal in (
         (Role.MASTER, "mesos", cluster.mesos.zk_path, "mesos-registry"),
         (Role.MARATHON, "marathon", cluster.marathon.zk_path, "marathon-zk-path"),
@@ -286,16 +286,16 @@ def _paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 if not most_agree:
                     fix = f"if the cluster's state is there, set `{key}.zk_path: {path}` in the inventory; {fix}"
                 yield Problem(
-                    "zk-path", (name,), f"{role} uses {path}, the inventory declares {declared}", fix, title=what
+                    "zk-path", (name,), f"{role} uses {path}, the inventory declares {declared}", fix, title=title
                 )
 
     # A path that some master really uses is accepted here, because that master has been reported above.
-    known = {"", cluster.mesos.zk_path, *(program.zk_path for program in configured(Role.MASTER).values())}
+    known_paths = {"", cluster.mesos.zk_path, *(program.zk_path for program in configured(Role.MASTER).values())}
     for role in (Role.AGENT, Role.MARATHON):
         for name, program in configured(role).items():
-            if program.masters_path not in known:
+            if program.masters_path not in known_paths:
                 evidence = f"{role} looks for the masters at {program.masters_path}, not at {cluster.mesos.zk_path}"
-                yield Problem("zk-path", (name,), evidence, BOOTSTRAP, title=what)
+                yield Problem("zk-path", (name,), evidence, BOOTSTRAP, title=title)
 
 
 def _agents(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
@@ -341,11 +341,11 @@ def _health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Ite
             continue
 
         description = health.describe(unasked)
-        sound = _sound_hosts(component, status)
+        healthy_hosts = _sound_hosts(component, status)
         restart = f"mesosctl logs {component.service} shows why; mesosctl restart {component.service} restarts it"
         yield Problem(
             f"{component.role}-unhealthy",
-            tuple(name for name in hosts if name not in sound),
+            tuple(name for name in hosts if name not in healthy_hosts),
             "; ".join(filter(None, (description.trouble, description.verdict, *description.details))),
             component.probe.fix(health) or restart,
             title=f"{component.title} not healthy",

@@ -85,18 +85,18 @@ def examine(run: Run, *, probe: bool) -> Examination:
         raise KeyboardInterrupt
 
     # If the inventory does not describe these hosts, every other finding would be misleading.
-    own_faults = identity.refusals(cluster, run.facts)
-    if own_faults and control_machine.misleads(own_faults[0]):
-        return Examination(ClusterStatus(hosts=()), tuple(map(_cause, own_faults)), ())
+    identity_refusals = identity.refusals(cluster, run.facts)
+    if identity_refusals and control_machine.misleads(identity_refusals[0]):
+        return Examination(ClusterStatus(hosts=()), tuple(map(_cause, identity_refusals)), ())
 
     failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
     causes = diagnose(cluster, run.facts, faults(cluster, run.facts, failures), status, certificates=certificates)
     # After a refusal, the master may be that of another cluster, so it is not asked.
-    if not own_faults:
+    if not identity_refusals:
         causes = lost_agents.explain(cluster, status, causes)
 
     # Test the cluster from end to end.
-    may_probe = probe and not own_faults and not status.disasters
+    may_probe = probe and not identity_refusals and not status.disasters
     probes = _probes(run, status, causes) if may_probe else []
     ways = client_ways.go(run, faulty_hosts(causes)) if may_probe else ClientWays()
     causes = [cause for cause in causes if not work_causes.repeats_probes(cause, cluster, run.facts, probes)]
@@ -104,7 +104,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     # Add the remaining causes. An agent whose host has a new address is still registered at the old one, and must not
     # be reported as unlisted too.
     unlisted = () if any(cause.id == "address" for cause in causes) else status.unlisted
-    causes = [*map(_cause, own_faults), *unlisted, *work_causes.of_authority(cluster, status), *causes]
+    causes = [*map(_cause, identity_refusals), *unlisted, *work_causes.of_authority(cluster, status), *causes]
     agents = proxy_processes.gather(run, with_tasks=True)
     causes += proxy_causes.find(run, agents)
     causes += [*work_causes.of_probes(probes), *work_causes.of_apps(cluster, status), *work_causes.of_acme(status)]
@@ -183,8 +183,8 @@ def _probes(run: Run, status: ClusterStatus, causes: Sequence[Problem]) -> list[
     down = {host.host for host in status.hosts if host.failure}
     standings = {host.host: host.standings.get(Role.MASTER) for host in status.hosts}
     # A master that does not lead, or may be frozen, is not asked.
-    idle = {name for name, standing in standings.items() if standing and not standing.state.leads}
-    masters = [host for host in run.cluster.with_role(Role.MASTER) if host.name not in down | idle]
+    non_leaders = {name for name, standing in standings.items() if standing and not standing.state.leads}
+    masters = [host for host in run.cluster.with_role(Role.MASTER) if host.name not in down | non_leaders]
     marathons = [host for host in run.cluster.with_role(Role.MARATHON) if host.name not in down]
 
     agents = [host for host in run.hosts if host.has(Role.AGENT)]

@@ -121,10 +121,10 @@ def read(run: Run, component: Component, *, count: int, since: Since | None) -> 
 
 def follow(run: Run, component: Component, take: Callable[[LogLine], None], *, count: int, since: Since | None) -> None:
     """Call `take` with each new entry, one call at a time, until the run is interrupted."""
-    told = threading.Lock()
+    lock = threading.Lock()
 
     def one_at_a_time(entry: LogLine) -> None:
-        with told:
+        with lock:
             take(entry)
 
     _on_hosts(run, component, one_at_a_time, count=count, since=since, follow=True)

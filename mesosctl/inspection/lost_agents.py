@@ -44,7 +44,8 @@ def explain(cluster: Cluster, status: ClusterStatus, causes: Sequence[Problem]) 
     silent = {host.host for host in status.hosts if host.failure and host.failure.cause in _NO_ANSWER}
     agents = [host for host in cluster.with_role(Role.AGENT) if host.name in silent]
     masters = status.healths.get("masters")
-    if not agents or status.disasters or not (isinstance(masters, Masters) and masters.leaders):
+    has_leading_master = isinstance(masters, Masters) and bool(masters.leaders)
+    if not agents or status.disasters or not has_leading_master:
         return list(causes)
 
     try:

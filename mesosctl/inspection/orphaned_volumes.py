@@ -60,7 +60,8 @@ def find(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) ->
     marathons = status.healths.get("marathon")
     with_volumes = (name for name, host in facts.items() if host.mesos.volume_paths or host.mesos.reserved_paths)
     holders = [host for host in map(cluster.host, with_volumes) if host.has(Role.AGENT)]
-    if not holders or status.disasters or (marathons and not marathons.healthy):
+    is_marathon_unhealthy = marathons is not None and not marathons.healthy
+    if not holders or status.disasters or is_marathon_unhealthy:
         return OrphanedVolumes()
 
     with suppress(MesosctlError), closing(ClusterApis(cluster, via_ssh=True)) as apis:

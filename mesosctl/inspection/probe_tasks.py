@@ -64,9 +64,9 @@ def launch(framework: TransientFramework, tasks: Mapping[str, ProbeTask], pool: 
 
     while pending := [task for task in tasks.values() if task.pending]:
         unplaced = [task for task in pending if not task.port]
-        left = began + OFFER_SECONDS + (0 if unplaced else LAUNCH_SECONDS) - time.monotonic()
+        seconds_left = began + OFFER_SECONDS + (0 if unplaced else LAUNCH_SECONDS) - time.monotonic()
 
-        if event := framework.next_event(left):
+        if event := framework.next_event(seconds_left):
             calls += [pool.submit(framework.call, kind, **fields) for kind, fields in _answers(event, tasks)]
         elif unplaced:
             for task in unplaced:
@@ -87,16 +87,20 @@ def _answers(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple[str,
     An offer is accepted for its agent's task, or else declined. A status update is acknowledged, and may decide a
     task's result.
     """
-    unused = []
+    unused_offers = []
     for offer in event.get("offers", {}).get("offers", ()):
         task = tasks.get(offer["agent_id"]["value"])
-        if task and task.pending and not task.port and (info := _task_info(task, offer)):
+        info: Json | None = None
+        if task and task.pending and not task.port:
+            info = _task_info(task, offer)
+
+        if info:
             operation = {"type": "LAUNCH", "launch": {"task_infos": [info]}}
             yield "ACCEPT", {"offer_ids": [offer["id"]], "operations": [operation], "filters": {"refuse_seconds": 600}}
         else:
-            unused.append(offer["id"])
-    if unused:
-        yield "DECLINE", {"offer_ids": unused, "filters": {"refuse_seconds": 600}}
+            unused_offers.append(offer["id"])
+    if unused_offers:
+        yield "DECLINE", {"offer_ids": unused_offers, "filters": {"refuse_seconds": 600}}
 
     status = event.get("update", {}).get("status", {})
     if "uuid" in status:
@@ -104,13 +108,13 @@ def _answers(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple[str,
 
     task = tasks.get(status.get("agent_id", {}).get("value"))
     if task and task.pending and status["state"] not in _STARTING:
-        told = without_unprintable(status.get("message") or status["state"])
+        message = without_unprintable(status.get("message") or status["state"])
         if status["state"] == "TASK_RUNNING":
             task.running = True
         elif status.get("reason") in _NOT_THE_AGENT:
-            task.skipped = told
+            task.skipped = message
         else:
-            task.failure = told
+            task.failure = message
 
 
 def _task_info(task: ProbeTask, offer: Json) -> Json | None:
@@ -118,17 +122,18 @@ def _task_info(task: ProbeTask, offer: Json) -> Json | None:
 
     Returns None if the offer has too few unreserved resources, or no port.
     """
-    free = {
-        offered["name"]: offered
-        for offered in offer.get("resources", ())
-        if offered.get("role", "*") == "*" and not offered.get("reservations") and "revocable" not in offered
-    }
+    free: dict[str, Json] = {}
+    for offered in offer.get("resources", ()):
+        is_unreserved = offered.get("role", "*") == "*" and not offered.get("reservations")
+        if is_unreserved and "revocable" not in offered:
+            free[offered["name"]] = offered
+
     ranges = free.get("ports", {}).get("ranges", {}).get("range", ())
     if not ranges or any(name not in free or free[name]["scalar"]["value"] < need for name, need in NEEDS.items()):
         return None
-    task.port = max(
-        int(offered["end"]) for offered in ranges
-    )  # apps that ask for a certain port seldom choose the last
+
+    # Take the highest port, because apps that ask for a specific port seldom choose that one.
+    task.port = max(int(port_range["end"]) for port_range in ranges)
     resources = [{**free[name], "scalar": {"value": need}} for name, need in NEEDS.items()]
     resources.append({**free["ports"], "ranges": {"range": [{"begin": task.port, "end": task.port}]}})
 
