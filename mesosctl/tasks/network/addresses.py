@@ -3,12 +3,15 @@
 The inventory lists a host by its *entry*: whatever one types after `ssh`. An entry that is one of the host's own IP
 addresses is used as it is. For a name, an alias or a public address, the first of these rules that applies decides:
 
-1. The `address` in `host_settings`.
-2. The host's own address to which the other hosts resolve the entry, so that a host follows its DNS name.
+1. The `address` in the inventory's `host_settings`.
+2. The address to which the other hosts resolve the entry, if the host has it. This lets a host follow its DNS name.
 3. The address that the host already has in the cluster.
-4. Its only address that the other hosts can reach.
+4. The host's only address that the other hosts can reach.
 
 If several addresses remain, the host keeps its entry, and `safety_checks.network` refuses to install it.
+
+The answer for a host is a `ClusterAddress`, which the code calls its *place*. *Facts* are what a host has reported over
+SSH, such as its interfaces and how it resolves the other entries. A host that could not be reached has none.
 """
 
 from __future__ import annotations
@@ -44,9 +47,10 @@ def resolve_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
 
 
 def forget_addresses_of_former_members(cluster: Cluster) -> Cluster:
-    """Return the cluster without the addresses of hosts that neither the inventory nor the record lists.
+    """Return the cluster without the addresses of hosts that neither the inventory nor the cluster record lists.
 
-    A member that was only deleted from the inventory keeps its address, because `remove` and `replace` need it.
+    The record is what the servers remember about their cluster. A host that was only deleted from the inventory is
+    still in it, and keeps its address, because `remove` and `replace` need that.
     """
     members = {host.entry for host in cluster.hosts}
     if cluster.record:
@@ -55,6 +59,7 @@ def forget_addresses_of_former_members(cluster: Cluster) -> Cluster:
 
 
 def _resolve_each_host_once(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
+    """Make one pass over the hosts. The known addresses of hosts that are not in the inventory are kept."""
     listed = {host.entry for host in cluster.hosts}
     places = {place.entry: place for place in cluster.origins.learned.places if place.entry not in listed}
 
@@ -124,7 +129,8 @@ class AddressFinder:
         if may_be_own or host.ssh.address:
             return True
 
-        # The operator has made a foreign address work, such as a floating one.
+        # The host may already be installed with an address that is not on its interfaces, such as a floating IP. The
+        # operator has then made that address work.
         is_installed_with_it = not host.place and own_addresses(facts) == {host.entry}
         return is_installed_with_it or listens_elsewhere(self._cluster, host)
 
@@ -135,7 +141,8 @@ class AddressFinder:
         if self._is_single_host and is_loopback(host.entry):
             return ClusterAddress(entry=host.entry, ip="127.0.0.1", kind=AddressKind.RESOLVED)
         if host.place and host.place.kind is AddressKind.FOUND:
-            return None  # the other hosts would only repeat the line that we wrote into their /etc/hosts
+            # The other hosts' lookups would only return the line that mesosctl wrote into their /etc/hosts.
+            return None
 
         # Debian resolves a host's own name to 127.0.1.1, so the host itself is the last one to ask.
         resolved = self._merge_peer_lookups(host) or facts.network.lookups.get(host.entry, ())
@@ -159,7 +166,10 @@ class AddressFinder:
         return ClusterAddress(entry=host.entry, ip=in_use.pop(), kind=self._choose_kind(host, facts))
 
     def _take_only_candidate(self, host: Host, facts: Facts) -> ClusterAddress | None:
-        """Return the host's only candidate. A host without peers may also use the address that we logged in at."""
+        """Return the host's address if it has only one candidate.
+
+        In a cluster of a single host, the address at which mesosctl logged in wins among several candidates.
+        """
         candidates = self.list_candidates(host)
         can_use_login_address = self._is_single_host and facts.network.login_address in candidates
         if len(candidates) != 1 and not can_use_login_address:
@@ -176,8 +186,8 @@ class AddressFinder:
     def _choose_kind(self, host: Host, facts: Facts) -> AddressKind:
         """Return the kind of an address that not all hosts get from DNS at the moment.
 
-        A `FOUND` address is written into /etc/hosts, where it would outlive a change in DNS. So a name that has once
-        led to the host stays `RESOLVED`.
+        A `FOUND` address is written into /etc/hosts, where it would outlive a change in DNS. So a name that DNS has
+        resolved to this host before stays `RESOLVED`.
         """
         was_own = not is_loopback(host.ip) and host.ip in (*facts.network.addresses, *own_addresses(facts))
         return AddressKind.RESOLVED if was_own and is_in_dns(host) else AddressKind.FOUND
@@ -196,6 +206,7 @@ class AddressFinder:
 
     @cached_property
     def _has_master_by_name(self) -> bool:
+        """Whether any master is configured by name instead of by IP address. Also true if there is no master."""
         masters = self._cluster.with_role(Role.MASTER)
         return not masters or any(
             self._keeps_name(master) if master.name in self._facts else self._is_named_by_peers(master)
@@ -203,7 +214,7 @@ class AddressFinder:
         )
 
     def _is_named_by_peers(self, host: Host) -> bool:
-        """Return whether the hosts with facts are configured with the name of this one, which has none."""
+        """For a host without facts, return whether the services on the other hosts are configured with its name."""
         return not is_address(host.address) and host.entry in self._configured_peers
 
     @cached_property
@@ -220,6 +231,7 @@ class AddressFinder:
         )
 
     def _note_how_agent_listens(self, host: Host, place: ClusterAddress) -> ClusterAddress:
+        """Return `place`, updated with whether the host's agent listens on all addresses."""
         facts = self._facts.get(host.name)
         return replace(place, agent_listens_on_all=named_hosts.agent_listens_on_all(facts)) if facts else place
 
@@ -244,7 +256,10 @@ class AddressFinder:
 
     @cached_property
     def _usable_interfaces(self) -> Mapping[str, list[Interface]]:
-        """Each host's outward interfaces, except those whose address several machines have, like VirtualBox's NAT."""
+        """Each host's outward-facing interfaces, by host name.
+
+        An interface is left out if several machines have its address, as they do behind VirtualBox's NAT.
+        """
         machines = {facts.network.machine or name: facts for name, facts in self._facts.items()}
         holders = Counter(ip for facts in machines.values() for ip in set(facts.network.addresses))
 
@@ -278,6 +293,7 @@ class AddressFinder:
 
     @cached_property
     def _uses_ipv6(self) -> bool:
+        """Whether all addresses that are certain so far are IPv6."""
         return bool(self._certain_addresses) and all(":" in ip for ip in self._certain_addresses.values())
 
 
@@ -293,5 +309,5 @@ def listens_elsewhere(cluster: Cluster, host: Host) -> bool:
 
 
 def _sort_without_loopback(addresses: Iterable[str]) -> list[str]:
-    """Return the addresses with IPv4 first, which is the order of the programs that resolve a name themselves."""
+    """Return the addresses except loopback, IPv4 first. Programs that resolve a name themselves use the same order."""
     return sorted({ip for ip in addresses if not is_loopback(ip)}, key=lambda ip: (":" in ip, ip))

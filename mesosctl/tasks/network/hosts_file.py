@@ -1,7 +1,7 @@
-"""The nodes' names: a block of /etc/hosts with the hosts that no name server knows, so that the cluster needs none.
+"""Writes the names of the cluster's hosts into a block of /etc/hosts, so that the cluster needs no DNS server.
 
-The line that Debian gives a host's own name (127.0.1.1) stays: ZooKeeper and Mesos are configured with addresses.
-Format: hosts(5).
+Only names that DNS does not know are written. Debian's line for a host's own name (127.0.1.1) is left alone. It does no
+harm, because ZooKeeper and Mesos are configured with IP addresses. For the format, see hosts(5).
 """
 
 from __future__ import annotations
@@ -20,8 +20,10 @@ TITLE = "Hosts file"
 
 
 class Hosts(NamedTuple):
+    """The values for the template of the block."""
+
     entries: tuple[tuple[str, str], ...]
-    """An address with its name."""
+    """Pairs of (address, name)."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -29,7 +31,12 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def has_line(host: Host) -> bool:
-    """A name that the hosts already resolve gets none: it would hide a new address from them, and from root's ssh."""
+    """Return whether a host gets a line in /etc/hosts. It needs an IP address, and a name that is not itself an
+    address.
+
+    A name that DNS already resolves gets no line. If the name later pointed to a new address, the line would hide that
+    from the hosts, and from root's ssh.
+    """
     is_resolved = is_in_dns(host) and host.name == host.entry
     is_name = not (is_address(host.name) or is_named_after_foreign_address(host))
     return is_address(host.address) and is_name and not is_resolved
@@ -37,5 +44,6 @@ def has_line(host: Host) -> bool:
 
 @once_per_cluster
 def _names(cluster: Cluster) -> str:
+    """Return the text of the block, or "" if no host needs a line or the inventory turns `hosts_file` off."""
     entries = tuple((node.address, node.name) for node in cluster.hosts if has_line(node))
     return render("etc/hosts", Hosts(entries)) if cluster.hosts_file and entries else ""

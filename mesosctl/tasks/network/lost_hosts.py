@@ -1,8 +1,8 @@
-"""Isolates hosts that are lost for good: no other host answers them.
+"""Cuts off the hosts in the inventory's `lost_hosts`, with blackhole routes on every other host.
 
-A host that was replaced while it was down returns with its former configuration. Its agent and its master would take
-part again, and ZooKeeper accepts any server that knows the leader. Routes are used instead of a firewall, which may
-belong to somebody else.
+A host that was replaced while it was down may come back with its old configuration. Its agent and its master would then
+rejoin the cluster, and ZooKeeper accepts any server that knows the leader. Routes are used instead of firewall rules,
+because somebody else may manage the firewall.
 """
 
 from __future__ import annotations
@@ -21,11 +21,14 @@ UNIT = f"/etc/systemd/system/{SERVICE}.service"
 
 
 class Routes(NamedTuple):
+    """The values for the template of the systemd unit that adds the routes."""
+
     cluster: str
     addresses: tuple[str, ...]
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the systemd service that adds the routes, or remove it if there are no lost hosts any more."""
     if cluster.lost_hosts and facts.init == "systemd":
         content = render(UNIT[1:], Routes(cluster.name, cluster.lost_hosts))
         return [File(path=UNIT, content=content, notify=(SERVICE,)), Service(name=SERVICE)]

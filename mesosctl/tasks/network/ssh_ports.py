@@ -1,6 +1,6 @@
 """Finds the port on which each host's sshd listens, which firewalls and the masters' start scripts need.
 
-It differs from the inventory's `ssh.port` where the control machine logs in through a forwarded port.
+That port differs from the inventory's `ssh.port` if mesosctl logs in to the host through a forwarded port.
 """
 
 from __future__ import annotations
@@ -13,7 +13,10 @@ from mesosctl.model import Cluster, learned
 
 
 def resolve_ssh_ports(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster with the SSH ports that its hosts report. A host without facts keeps its port."""
+    """Return the cluster with the SSH ports that the hosts report in their facts.
+
+    A host that has reported nothing keeps its known port. Only ports that differ from `ssh.port` are stored.
+    """
     differing = []
     for host in cluster.hosts:
         reported = facts[host.name].ssh.port if host.name in facts else None

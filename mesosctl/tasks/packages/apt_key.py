@@ -1,4 +1,7 @@
-"""Signing keys of apt repositories. The host fetches them with apt's own downloader, and so through apt's proxy."""
+"""Installs and renews the signing keys of apt repositories.
+
+The host downloads a key itself, with apt's own downloader, so the download goes through apt's proxy.
+"""
 
 from __future__ import annotations
 
@@ -10,8 +13,10 @@ from mesosctl.templates.filters import sh
 FOLDER = "/etc/apt/keyrings"
 LISTS = "/var/lib/apt/lists"
 _TEXT = "PGP PUBLIC KEY BLOCK"
-# apt tells by the ending .asc that a key is text. Many repositories offer a binary one, which begins with a tag of
-# OpenPGP for a public key; a proxy's page of text instead of the key would only show as a missing signature.
+# Shell code that moves a downloaded key into place. apt expects a file that ends in .asc to be ASCII-armored, so a
+# binary key, which many repositories offer, is converted. It is recognized by its first byte, OpenPGP's tag for a
+# public key. Anything else, such as a proxy's error page, is rejected here, because apt would later only report a
+# missing signature.
 _AS_TEXT = """
 if ! grep -q {text} {new}; then
 	case $(head -c 1 {new} | od -An -tx1) in
@@ -29,8 +34,9 @@ if ! grep -q {text} {new}; then
 	}} >{new}.text && mv {new}.text {new} || exit
 fi
 mv {new} {path}"""
-# A host may lack gpg, so this asks what apt asks: gpgv, about the lists that the key has signed. An expired key counts
-# as a change only if a better one is offered, or else no run could succeed until its owner renews it.
+# Shell code that fails if the installed key has expired and the repository offers a valid one. A host may lack gpg, so
+# it does what apt does: it runs gpgv on the downloaded package lists. If no valid key is on offer, it only prints a
+# note. Otherwise no run could succeed until the key's owner renews it.
 _IS_CURRENT = """(
 _keys=$(mktemp -d) || exit 0
 trap 'rm -rf "$_keys"' EXIT
@@ -46,20 +52,23 @@ echo {note}
 
 
 def signing_key(cluster: Cluster, name: str, *, address: str, path: str, revert: str, renews: bool = False) -> Command:
-    """Downloads a key to a `path` below FOLDER that ends in .asc, unless it is there.
+    """Return a resource that downloads the key at the URL `address` to `path`, unless the key is already there.
 
-    `renews`: it is downloaded again once it has expired.
+    `path` must be in `FOLDER` and end in .asc. `revert` is the shell command that removes the key again. With `renews`,
+    the key is downloaded again once it has expired.
     """
     check = f"grep -qs {sh(_TEXT)} {path}"
     if renews:
         note = sh(f"note: the {name} has expired, and no newer one could be fetched, so apt cannot update that source")
         download = _download(cluster, address, '"$_keys"/offered')
         check += " && " + _IS_CURRENT.format(lists=LISTS, path=path, download=download, note=note)
+
     apply = f"umask 022 && mkdir -p {FOLDER} && {_download(cluster, address, path)}"
     return Command(name=name, check=check, apply=apply, revert=revert)
 
 
 def _download(cluster: Cluster, address: str, path: str) -> str:
+    """Return shell code that downloads a key to `path` in ASCII armor, and fails if the download is not a key."""
     variables = " ".join(f"{name}={sh(value)}" for name, value in environment(cluster))
     wrong = sh(f"{address} is not a signing key: open it in a browser, and correct the address")
     fetch = f"{variables} /usr/lib/apt/apt-helper download-file {sh(address)} {path}.new || exit"

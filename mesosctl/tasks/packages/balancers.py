@@ -1,8 +1,12 @@
-"""The packages that the names and the ingress run: unbound and HAProxy, without their own units.
+"""Installs the packages of unbound and HAProxy, and keeps the systemd units of those packages from running.
 
-Each transaction of apt costs seconds, whatever it installs. So a new host gets them first of all its software, and the
-other packages join their transaction. It cannot be the other way round, because unbound's units must be masked right
-before it and disabled right after. On other hosts they belong to the stage of their service, which may run alone.
+mesosctl's own services run these programs: service discovery (the role `names`) uses both, and the ingress uses
+HAProxy.
+
+Each apt transaction takes seconds, whatever it installs. So on a new host these packages are installed before all other
+software, and the other packages join the same transaction. They cannot join a later transaction instead, because
+unbound's units must be masked right before the installation and disabled right after it. On all other hosts, the
+packages are installed in the stage that sets up their service, because that stage may run alone.
 """
 
 from __future__ import annotations
@@ -22,26 +26,31 @@ ACME_CLIENT = "dehydrated"
 
 _PACKAGE_UNITS = "unbound.service unbound-resolvconf.service"
 _TIMER = "unbound-anchor.timer"
-"""On the RHEL family it belongs to a library, which may have been installed for another program."""
+"""On the RHEL family, this timer belongs to unbound's library, which another program may have installed."""
 _MASKED = "[ -L /run/systemd/system/unbound.service ]"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the packages for all roles of a new host. For any other host, `packages_for_role` returns them."""
     return _packages(cluster, set(filter(host.has, Role)), facts) if _come_first(facts) else []
 
 
 def of_service(cluster: Cluster, role: Role, facts: Facts) -> list[Resource]:
-    """What is left to the stage of the names or of the ingress."""
+    """Return the packages for the role `names` or `ingress`, unless `resources` has already returned them."""
     return [] if _come_first(facts) else _packages(cluster, [role], facts)
 
 
 def acme_packages(cluster: Cluster) -> tuple[str, ...]:
-    """What an ingress host needs to order certificates."""
+    """Return the packages that an ingress host needs to order certificates by ACME, if the inventory asks for that."""
     return (ACME_CLIENT,) if cluster.settings(Ingress).acme else ()
 
 
 def _come_first(facts: Facts) -> bool:
-    """Neither service can run without a release, so a host that has none has yet to pass the stage of the software."""
+    """Return whether a host uses apt and is new, so that the packages are installed before its other software.
+
+    A host is new if no release of Mesos is unpacked on it. Neither service can run without one, so the stage that
+    installs the software is certain to come first.
+    """
     return facts.package_manager == "apt" and not facts.releases
 
 
@@ -54,8 +63,11 @@ def _packages(cluster: Cluster, roles: Collection[Role], facts: Facts) -> list[R
 
 
 def _unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
-    """The package's own units would ask the root servers, and may make unbound the host's resolver. They never start,
-    unless the package was there before: then they are not ours to stop."""
+    """Return the resources that install unbound without ever starting the units of its package.
+
+    Those units would query the DNS root servers, and might make unbound the host's resolver. If the package was
+    installed before mesosctl came, its units are left alone.
+    """
     names = ("unbound", "iproute2" if facts.family == "debian" else "iproute")
     return [
         Command(
@@ -77,10 +89,12 @@ def _unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
 
 
 def _haproxy(cluster: Cluster, facts: Facts, *further_packages: str) -> list[Resource]:
+    """Return the resources that install HAProxy and `further_packages`, and disable HAProxy's own unit."""
     names = ("haproxy", *further_packages)
     return [
         Packages(names=names, manager=facts.package_manager, proxy=environment(cluster), may_go_early=True),
-        # Debian starts a service when it installs it. One that was there before is not ours to stop.
+        # Debian starts a service when it installs its package. A HAProxy that mesosctl has not installed is left
+        # running.
         Command(
             name=f"haproxy disabled in favour of {INGRESS.service}",
             check="! recorded 'package haproxy' || ! starts_at_boot haproxy",

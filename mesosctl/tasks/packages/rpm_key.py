@@ -1,4 +1,7 @@
-"""Signing keys of rpm repositories. dnf fetches a key that it lacks, but never a renewal of one that it has."""
+"""Renews the expired signing keys of RPM repositories.
+
+dnf downloads a key that it lacks by itself, but it never downloads a renewed version of a key that it already has.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,10 @@ from mesosctl.templates.filters import sh
 
 
 def renewal(cluster: Cluster, name: str, *, address: str) -> Command:
-    """Replaces an expired key once the address offers it with a later end. It does nothing on a host without gpg."""
+    """Return a resource that replaces an expired key once the URL `address` offers it with a later expiry date.
+
+    It does nothing on a host without gpg. The shell functions are in rpm_key.sh.
+    """
     exports = "".join(f"export {variable}={sh(value)}\n" for variable, value in environment(cluster))
     functions = without_comments(importlib.resources.files(__package__).joinpath("rpm_key.sh").read_text())
     head = f"{exports}address={sh(address)}\n{functions}"

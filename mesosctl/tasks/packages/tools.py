@@ -1,7 +1,8 @@
-"""The programs that mesosctl runs on hosts, and that a minimal installation may lack.
+"""Installs the command-line tools that mesosctl runs on hosts and that a minimal installation may lack.
 
-Coreutils, sed, grep, awk, bash and systemd's tools are taken for granted: the package managers depend on them. A tool
-counts wherever it came from.
+Coreutils, sed, grep, awk, bash and systemd's tools are taken for granted, because the package managers depend on them.
+A tool that is already on the host is accepted, however it was installed. A *bundle* is an archive of all the software
+for hosts without internet access.
 """
 
 from __future__ import annotations
@@ -18,15 +19,15 @@ TITLE = "Tools"
 
 
 class Tool(NamedTuple):
-    """Programs, and their package on the Debian and the RHEL family."""
+    """Some programs, and the package that has them on the Debian family and on the RHEL family."""
 
     programs: tuple[str, ...]
     debian: str
     redhat: str
     suffix: str = ""
-    """It is needed only for tarballs whose name ends like this."""
+    """If set, the tool is needed only if the inventory names a tarball with this suffix."""
     only_inspects: bool = False
-    """Only checks use it. A bundle does not have to contain it."""
+    """Whether only diagnostic checks use the tool. It is then not installed if the cluster uses a bundle."""
 
 
 TOOLS = (
@@ -45,7 +46,7 @@ PROGRAMS = tuple(program for tool in TOOLS for program in tool.programs)
 KEPT = ("findutils", "diffutils", "util-linux")
 """The packages that `reset` leaves, because it needs them itself."""
 NOT_IN_MINIMAL = {"debian": ("xz", "bzip2"), "redhat": ("tar", "gzip", "find", "cmp", "xz", "bzip2")}
-"""The programs for which a bundle provides, by family."""
+"""By OS family, the programs that a minimal installation is assumed to lack. A bundle includes their packages."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -56,7 +57,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def missing_packages(cluster: Cluster, facts: Facts) -> tuple[str, ...]:
-    """The packages of the tools that a host needs and lacks."""
+    """Return the packages of the tools that a host needs and lacks."""
     return tuple(
         tool.debian if facts.family == "debian" else tool.redhat
         for tool in TOOLS
@@ -67,6 +68,8 @@ def missing_packages(cluster: Cluster, facts: Facts) -> tuple[str, ...]:
 def _is_needed(cluster: Cluster, tool: Tool) -> bool:
     if not tool.suffix:
         return not (tool.only_inspects and cluster.bundle)
+
+    # A decompressor is needed only if a tarball somewhere in the inventory has its suffix.
     mesos = cluster.distribution.file if isinstance(cluster.distribution, MesosTarball) else None
     settings = [getattr(section, key) for section in cluster.own.values() for key in section.__dataclass_fields__]
     return any(

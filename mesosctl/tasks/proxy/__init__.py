@@ -1,6 +1,9 @@
-"""The guide's chapters "Proxy", "Wget Proxy", "Docker Proxy", "Maven Proxy" and "Git Proxy".
+"""Configures the programs on each host to use the inventory's HTTP proxy.
 
-Each tool that can use a proxy has one module here, which ends with a `ProxyTool` (`tool.py`). `tools.py` lists them,
-and `wget.py` is a good one to read first. The proxy's URL and its exceptions are formatted by `common/proxy_url.py` and
-`common/no_proxy.py`, because Docker, Mesos and monitoring need them too, and this folder builds on those.
+This covers the chapters "Proxy", "Wget Proxy", "Docker Proxy", "Maven Proxy" and "Git Proxy" of docs/install-guide.md.
+Each tool that can use a proxy has one module here, which ends with a `ProxyTool` (see `tool.py`). `tools.py` lists
+them, and `wget.py` is a good one to read first.
+
+The proxy's URL and its exceptions are formatted in `common/proxy_url.py` and `common/no_proxy.py`. Those are outside
+this package, because the code for Docker, Mesos and monitoring needs them too, and this package imports that code.
 """

@@ -1,4 +1,4 @@
-"""What the operator should know about the proxy's settings. `check`, `render` and `proxy set` show it."""
+"""Warnings and notes about the inventory's proxy settings, which `mesosctl check`, `render` and `proxy set` print."""
 
 from __future__ import annotations
 

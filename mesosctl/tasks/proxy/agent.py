@@ -1,8 +1,8 @@
-"""The proxy of tasks.
+"""Passes the proxy settings on to Mesos tasks.
 
-The fetcher and command tasks inherit it from the agent, whose launcher reads the file of login shells. So the agent
-restarts for that file, in every distribution. Docker tasks get it from a file that the bundled agent reads at each
-launch.
+The fetcher and command tasks inherit the proxy variables from the agent, whose launcher script reads
+/etc/profile.d/proxy.sh. So a change to that file restarts the agent, whichever distribution of Mesos it is. Docker
+tasks get the variables from the file `CONTAINERS`, which mesosctl's own agent reads each time it launches a task.
 """
 
 from __future__ import annotations
@@ -25,10 +25,10 @@ from mesosctl.tasks.proxy.tool import (
 SERVICE = runtime_programs.AGENT.service
 CONTAINERS = "/etc/mesos-container-proxy.json"
 CONTAINERS_MODULE = "runtime/agent/container_proxy.py"
-"""The releases that read `CONTAINERS` have this module."""
+"""A module by which a release of mesosctl's runtime can be recognized as one that reads `CONTAINERS`."""
 _RUNNING = "proxy of the running agent"
 RESOURCE_IDS = (f"file {PROFILE}", f"file {CONTAINERS}", _RUNNING)
-"""The resources whose change gives new tasks other settings."""
+"""The ids of the resources whose change affects the proxy settings of new tasks."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -42,7 +42,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         desired.append(FileReverted(path=CONTAINERS))
 
     if host.has(Role.AGENT) and SERVICE in facts.enabled:
-        # Releases up to 0.4 changed the file without a restart. Notifying the service is all that there is to do.
+        # Releases up to 0.4 changed the file without restarting the agent, so a running agent may have old variables.
+        # The command itself does nothing: it only notifies the service, which restarts it.
         check = f'{functions()}[ -e "$S/dirty/{SERVICE}" ] || ! agent_is_outdated'
         desired.append(Command(name=_RUNNING, check=check, apply=":", notify=(SERVICE,)))
     return desired
@@ -60,5 +61,6 @@ def _render_container_variables(cluster: Cluster) -> str:
     return json.dumps(dict(proxy_url.variables(cluster)), indent=2) + "\n"
 
 
-# There is no reader, because `proxy show` reads these settings from the running agent (`proxy_processes.py`).
+# This tool has no `SettingsReader`, because `proxy show` reads these settings from the running agent
+# (`proxy_processes.py`).
 TOOL = ProxyTool(switch="containers", role=Role.AGENT, resources=resources)

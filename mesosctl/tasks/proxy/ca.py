@@ -1,8 +1,8 @@
-"""The certificate authority of a proxy that intercepts TLS.
+"""Makes the hosts trust the certificate authority (CA) of a proxy that intercepts TLS.
 
-It goes into the system's trust store, which apt, dnf, curl, wget, git, Docker, Python and the distribution's Java all
-read. `ca.sh` has the commands. Each certificate gets a file of its own, because Debian's tools read only the first of a
-file.
+The CA goes into the system's trust store, which apt, dnf, curl, wget, git, Docker, Python and the distribution's Java
+all read. `ca.sh` has the shell functions. Each certificate gets a file of its own, called an anchor, because Debian's
+tools read only the first certificate in a file.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from mesosctl.tasks.monitoring import alertmanager
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resource that puts the inventory's `proxy.ca` into the trust store, or removes an earlier one."""
     if not (cluster.proxy.authorities or facts.has_proxy_ca):
         return []
 
@@ -44,10 +45,10 @@ def _anchor_name(pem: str) -> str:
 
 
 def _readers(cluster: Cluster, host: Host, facts: Facts) -> tuple[str, ...]:
-    """What has to read the trust store again."""
+    """Return what must be restarted or refreshed after the trust store changes. "apt-lists" is apt's package index."""
     readers = ["apt-lists"] if facts.package_manager == "apt" else []
 
-    # These services may keep the store that they read first.
+    # These services may go on using the trust store as they first read it.
     if cluster.proxy.tools.docker and host.has(Role.AGENT):
         readers.append(facts.docker_engine.service)
     if alertmanager.runs_on(cluster, host):

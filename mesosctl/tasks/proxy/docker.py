@@ -1,8 +1,11 @@
-"""The guide's chapter "Docker Proxy": the proxy through which the engine of an agent pulls images.
+"""Sets the proxy through which Docker pulls images on an agent's host.
 
-The guide writes /etc/sysconfig/docker, which the units of current packages no longer read. So the proxy goes into a
-drop-in of the unit, and into that file only where it counts. Format: Environment= and EnvironmentFile= of
+The manual installation guide that mesosctl automates (see docs/install-guide.md) puts it into /etc/sysconfig/docker,
+but the systemd units of current Docker packages no longer read that file. So the proxy goes into a drop-in for the
+unit, and into that file only on hosts where Docker reads it. For the format, see Environment= and EnvironmentFile= in
 systemd.exec(5).
+
+`TOOL`, at the end, also tells `proxy show`, `proxy test` and `init --from` how to handle Docker (see `tool.py`).
 """
 
 from __future__ import annotations
@@ -62,7 +65,7 @@ def _build_drop_in(cluster: Cluster, facts: Facts, *, is_on: bool) -> Resource:
 
 
 def _build_environment_blocks(cluster: Cluster, facts: Facts, *, is_on: bool) -> list[Resource]:
-    """Return our block in Docker's file of variables, if the host has such a file that counts."""
+    """Return mesosctl's block in Docker's file of environment variables, if Docker reads such a file on this host."""
     has_init_script = facts.init != "systemd"
     if has_init_script:
         path = SYSCONFIG if facts.family == "redhat" else DEBIAN_DEFAULTS
@@ -76,7 +79,10 @@ def _build_environment_blocks(cluster: Cluster, facts: Facts, *, is_on: bool) ->
 
 
 def _postpone_restart_for_nodes(cluster: Cluster, facts: Facts, file: Resource) -> list[Resource]:
-    """Return one of Docker's files, and postpone its restart if only the nodes in NO_PROXY change (`docker_nodes`)."""
+    """Return the resources for one of Docker's files. Its restart is postponed if only the hosts in NO_PROXY change.
+
+    The result then also has a reload of systemd and a note for the operator, where needed. `docker_nodes` explains why.
+    """
     if not isinstance(file, File | Block) or not file.content:
         return [file]
     present = facts.proxy_files.docker.get(file.path, "")
@@ -118,6 +124,7 @@ def _render_environment(cluster: Cluster, *, export: bool) -> str:
 
 
 def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+    """Return the settings that `proxy show` expects the daemon to report, by key."""
     urls = list_shown_urls(cluster)
     return {"HTTPProxy": urls["http"], "HTTPSProxy": urls["https"], "NoProxy": no_proxy.for_docker(cluster)}
 
@@ -131,7 +138,10 @@ def _waits_for_restart(cluster: Cluster, files: ProxyFiles, key: str, value: str
 
 
 def _find_proxy(answer: PrintedValues, url: str) -> str | None:
-    """Return the proxy that the daemon would use for a URL, by Go's rules and the settings that it has reported."""
+    """Return HOST:PORT of the proxy that the daemon would use for a URL, by Go's rules and its reported settings.
+
+    Return "" for a direct connection, and None if the daemon is not running.
+    """
     settings = dict(answer.pairs("docker"))
     if not settings:
         return None  # the daemon does not run
@@ -149,12 +159,13 @@ def _find_proxy(answer: PrintedValues, url: str) -> str | None:
 
 
 def _find_excuse(cluster: Cluster, target: str) -> str:
+    """Return why it is acceptable that Docker still reaches `target` through the proxy, or "" if it is not."""
     is_node = target in no_proxy.nodes_for_docker(cluster)
     return "it learns of new nodes at its next restart" if is_node else ""
 
 
 def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
-    """Yield the proxy settings in one of Docker's files, for the takeover. daemon.json has keys like `http-proxy`."""
+    """Yield the proxy settings in one of Docker's files, for `init --from`. daemon.json has keys like `http-proxy`."""
     return find_assignments(path, text.replace("-proxy", "_proxy") if path.endswith("daemon.json") else text)
 
 
@@ -190,7 +201,7 @@ TOOL = ProxyTool(
         ),
     ),
     takeover=Takeover(
-        # The takeover fetches daemon.json in any case, for Docker's other settings.
+        # `init --from` fetches daemon.json in any case, for Docker's other settings.
         files=("/etc/systemd/system/docker.service.d/*.conf", SYSCONFIG, DEBIAN_DEFAULTS),
         path_pattern=r"/etc/systemd/system/docker\.service\.d/.*|/etc/(sysconfig|default)/docker|/etc/docker/daemon\.json",
         find_settings=_find_settings,

@@ -1,10 +1,11 @@
-"""The cluster's nodes in Docker's NO_PROXY.
+"""Avoids restarting Docker when only the cluster's hosts (nodes) in its NO_PROXY have changed.
 
-Docker reads the list only at its start, and a restart may end containers. That is too high a price for a host that
-joins or leaves, because Docker rarely pulls from a node. So the file always lists all nodes, but a change of nothing
-else waits for Docker's next restart.
+Docker reads NO_PROXY only when it starts, and a restart may stop containers. That is too high a price each time a host
+joins or leaves, because Docker rarely pulls images from a node. So the file always lists all nodes, but if nothing else
+has changed, the new list takes effect only at Docker's next restart.
 
-The declared exceptions come first in the list. A comment in the file says how many of the last entries are nodes.
+The exceptions that the inventory declares come first in the list, and the nodes last. A comment in the file says how
+many of the entries are nodes.
 """
 
 from __future__ import annotations
@@ -25,13 +26,13 @@ _COUNT = re.compile(r"^# Nodes at the end of NO_PROXY: (\d+)\.", re.MULTILINE)
 
 
 def exceptions_in(text: str) -> list[str]:
-    """The entries of NO_PROXY in one of our files for Docker."""
+    """Return the entries of NO_PROXY in the text of a file that mesosctl has written for Docker."""
     match = _LIST.search(text)
     return match[1].split(",") if match and match[1] else []
 
 
 def differs_only_in_nodes(cluster: Cluster, present: str, desired: str) -> bool:
-    """Whether a file for Docker would keep all its settings, except perhaps the nodes."""
+    """Return whether the `present` and the `desired` text of a file are the same, except perhaps for the nodes."""
     if not cluster.proxy.no_proxy.nodes or _other_settings(present) != _other_settings(desired):
         return False
 
@@ -42,23 +43,31 @@ def differs_only_in_nodes(cluster: Cluster, present: str, desired: str) -> bool:
 
 
 def may_add_only_nodes(cluster: Cluster, entries: Sequence[str]) -> bool:
-    """Whether a list has the declared exceptions, and after them only what may have been nodes when it was made."""
+    """Return whether `entries` are the inventory's declared exceptions, followed only by entries that could be nodes.
+
+    Any name or address could have been a node when the list was written, but a network could not.
+    """
     declared = no_proxy.declared(cluster)
     has_further_networks = any("/" in entry for entry in entries[len(declared) :])
     return cluster.proxy.no_proxy.nodes and tuple(entries[: len(declared)]) == declared and not has_further_networks
 
 
 def announcement() -> Resource:
+    """Return the note that tells the operator that Docker has not been restarted."""
     return note("nodes in Docker's NO_PROXY", WAITS)
 
 
 def unit_reload(service: str) -> Resource:
-    """Without it, the next restart would use the drop-in that systemd has read before."""
+    """Return the resource that runs `systemctl daemon-reload` if Docker's drop-in has changed.
+
+    Without it, the next restart of Docker would still use the old drop-in.
+    """
     is_loaded = f'[ "$(systemctl show -p NeedDaemonReload {sh(f"{service}.service")})" != NeedDaemonReload=yes ]'
-    check = f'[ "$w" = 1 ] && {is_loaded}'  # a dry run has not written the drop-in
+    # `$w` is 0 in a dry run, which has not written the drop-in and must still report the reload.
+    check = f'[ "$w" = 1 ] && {is_loaded}'
     return Command(name="systemd's copy of Docker's drop-in", check=check, apply="systemctl daemon-reload")
 
 
 def _other_settings(text: str) -> list[str]:
-    """The lines without comments, and without the value of NO_PROXY."""
+    """Return the lines of a file without comments, and with the value of NO_PROXY removed."""
     return [line for line in _LIST.sub("NO_PROXY=", text).splitlines() if line and not line.startswith("#")]

@@ -1,6 +1,8 @@
-"""The guide's chapter "Git Proxy": `http.proxy` for http(s):// remotes, and the script `gitproxy` for git:// ones.
+"""Sets git's proxy: `http.proxy` for http(s):// remotes, and the script `gitproxy` for git:// remotes.
 
-Formats: git-config(1), and the address type PROXY of socat(1).
+`gitproxy` tunnels through the proxy with socat, as in the chapter "Git Proxy" of docs/install-guide.md. For the
+formats, see git-config(1) and the address type PROXY in socat(1). `TOOL`, at the end, also tells `proxy show`, `proxy
+test` and `init --from` how to handle git (see `tool.py`).
 """
 
 from __future__ import annotations
@@ -40,6 +42,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 @once_per_cluster
 def _build_gitconfig_block(cluster: Cluster) -> Block:
+    """Return mesosctl's block in /etc/gitconfig. It is empty, which removes it, if git gets no proxy."""
     proxy = cluster.proxy
     url = proxy.https or proxy.http
     if not url or not proxy.tools.git:
@@ -52,7 +55,7 @@ def _build_gitconfig_block(cluster: Cluster) -> Block:
 
 @once_per_cluster
 def _build_gitproxy_files(cluster: Cluster, *, socat_may_be_old: bool) -> list[Resource]:
-    """Return the script, and the file with the proxy's login."""
+    """Return the script `gitproxy` and the file with the proxy's credentials. Each is removed if it is not needed."""
     proxy = cluster.proxy
     url = proxy.http or proxy.https
     if not url or not proxy.tools.git:
@@ -94,13 +97,14 @@ def _find_login_warnings(cluster: Cluster) -> list[str]:
 
 
 def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+    """Return the settings that `proxy show` expects git to have, by key."""
     urls = list_shown_urls(cluster)
     url = urls["https"] or urls["http"]
     return {"http.proxy": url, "core.gitproxy": GITPROXY} if url else {}
 
 
 def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
-    """Yield each `proxy = URL` of a gitconfig, for the takeover."""
+    """Yield ("http", URL) for each `proxy = URL` in a gitconfig, for `init --from`."""
     for match in re.finditer(r"^\s*proxy\s*=\s*(\S+)", text, re.MULTILINE):
         yield "http", match[1]
 

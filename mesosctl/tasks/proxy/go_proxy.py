@@ -1,7 +1,8 @@
-"""The proxy that Go programs such as the Docker daemon use for an address: net/http's ProxyFromEnvironment.
+"""Predicts which proxy a Go program, such as the Docker daemon, uses for a URL.
 
-The rules are those of golang.org/x/net/http/httpproxy: `*`, networks, addresses, names with all below them, names with
-a leading dot for those below only, each with an optional port; localhost and loopback addresses are always direct.
+This reimplements net/http's ProxyFromEnvironment (golang.org/x/net/http/httpproxy). An entry of NO_PROXY is `*`, a
+network, an IP address, or a name. A name matches itself and its subdomains, or only its subdomains if it has a leading
+dot. Addresses and names may have a port. localhost and loopback addresses are always reached directly.
 """
 
 from __future__ import annotations
@@ -13,13 +14,14 @@ PORTS = {"http": 80, "https": 443}
 
 
 def proxy_for(address: str, *, http: str, https: str, no_proxy: str) -> str:
-    """The proxy for an http or https address, "" for a direct connection."""
+    """Return the proxy for the http or https URL `address`, or "" for a direct connection."""
     parts = urlsplit(address)
     host = (parts.hostname or "").rstrip(".").lower()
     port = parts.port or PORTS.get(parts.scheme, 0)
     proxy = {"http": http, "https": https}.get(parts.scheme, "")
     if not proxy or host == "localhost" or _is_loopback(host):
         return ""
+
     rules = [rule.strip().lower() for rule in no_proxy.split(",")]
     return "" if any(rule and _matches(rule, host, port) for rule in rules) else proxy
 
@@ -37,20 +39,26 @@ def _address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
 
 
 def _matches(rule: str, host: str, port: int) -> bool:
+    """Return whether one entry of NO_PROXY matches a host and port."""
     if rule == "*":
         return True
+
     address = _address(host)
     if "/" in rule:
         try:
             return address is not None and address in ipaddress.ip_network(rule, strict=False)
         except ValueError:
             return False
+
+    # If the rule has a port, that must match, and the rest is compared with the host.
     name, colon, wanted = rule.rpartition(":")
     if colon and wanted.isdigit() and (":" not in name or name.endswith("]")):
         if int(wanted) != port:
             return False
         rule = name
+
     if _address(rule) is not None:
         return _address(rule) == address
+
     rule = rule.removeprefix("*") if rule.startswith("*.") else rule
     return host.endswith(rule) if rule.startswith(".") else host == rule or host.endswith(f".{rule}")

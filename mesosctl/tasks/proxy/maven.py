@@ -1,6 +1,8 @@
-"""The guide's chapter "Maven Proxy": `<proxy>` elements in each user's settings.xml.
+"""Sets Maven's proxy, with `<proxy>` elements in the settings.xml of each user in `proxy.users`.
 
-Maven has one file for all its settings, so `maven_settings` merges ours into what the user already has.
+This is the chapter "Maven Proxy" of docs/install-guide.md. Maven has one file for all its settings, so the module
+`maven_settings` merges mesosctl's elements into what the user already has. `TOOL`, at the end, also tells `proxy show`,
+`proxy test` and `init --from` how to handle Maven (see `tool.py`).
 """
 
 from __future__ import annotations
@@ -78,6 +80,7 @@ def _build_settings_file(cluster: Cluster, facts: Facts, user: User) -> list[Res
 
 @once_per_cluster  # most hosts have the same file, or none
 def _merge_our_proxies(cluster: Cluster, existing: str) -> str:
+    """Return the text of the settings.xml `existing`, with the inventory's proxies merged into it."""
     proxy = cluster.proxy
     # For https, Maven falls back to the http proxy by itself.
     proxies = tuple((protocol, url) for protocol, url in (("http", proxy.http), ("https", proxy.https)) if url)
@@ -93,6 +96,7 @@ def _merge_our_proxies(cluster: Cluster, existing: str) -> str:
 
 
 def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+    """Return the settings that `proxy show` expects Maven to have, by key."""
     settings = {}
     for scheme, url in (("http", cluster.proxy.http), ("https", cluster.proxy.https)):
         if url:
@@ -120,7 +124,7 @@ def _parse_settings(answer: PrintedValues) -> dict[str, str]:
 
 
 def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
-    """Yield the active proxies of a settings.xml, for the takeover. The file need not be well-formed."""
+    """Yield (protocol, URL) for each active proxy in a settings.xml, for `init --from`. The XML may be malformed."""
     for element in re.findall(r"<proxy>(.*?)</proxy>", text, re.DOTALL):
         fields = dict(re.findall(r"<(\w+)>\s*([^<]*?)\s*</", element))
         if fields.get("active", "true") == "true" and "host" in fields:

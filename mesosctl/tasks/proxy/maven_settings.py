@@ -1,7 +1,8 @@
-"""Merges our proxies into Maven's settings.xml.
+"""Merges mesosctl's `<proxy>` elements into a user's Maven settings.xml, and reads the proxies in such a file.
 
-Only the `<proxy>` elements with our ids are replaced; every other byte (foreign elements, comments, formatting)
-stays. Format: https://maven.apache.org/ref/current/maven-settings/settings.html
+Only the `<proxy>` elements with mesosctl's ids are replaced. The file is edited as bytes, so all other elements,
+comments and formatting stay exactly as they are. Format:
+https://maven.apache.org/ref/current/maven-settings/settings.html
 """
 
 from __future__ import annotations
@@ -18,12 +19,17 @@ EMPTY = '<?xml version="1.0" encoding="UTF-8"?>\n<settings>\n</settings>\n'
 
 
 class InvalidSettings(MesosctlError):
-    """Nothing can be merged into a settings.xml that is not a well-formed `<settings>` document."""
+    """Raised for a settings.xml that is not a well-formed `<settings>` document, so that nothing can be merged into
+    it.
+    """
 
 
 @frozen()
 class _Tag:
-    """A start tag: its first byte and its end."""
+    """The position of a start tag: the offsets of its first byte and of the byte after it.
+
+    `empty` is true for a self-closing tag such as `<proxies/>`.
+    """
 
     start: int
     end: int
@@ -32,16 +38,19 @@ class _Tag:
 
 @dataclass(slots=True)
 class _Found:
+    """Where `<settings>`, the first `<proxies>` and mesosctl's own `<proxy>` elements are in a file."""
+
     root: _Tag | None = None
     proxies: _Tag | None = None
     ours: list[tuple[int, int]] = field(default_factory=list)
-    """Our `<proxy>` elements with the white space before them."""
+    """The start and end offsets of mesosctl's `<proxy>` elements, including the white space before each."""
 
 
 def merge(existing: str, proxies: str) -> str:
-    """The settings with `proxies` (our `<proxy>` elements, each indented by four and without a last newline).
+    """Return the settings.xml `existing` with `proxies` in place of mesosctl's earlier `<proxy>` elements.
 
-    `existing` is the present content, "" if there is no file. Raises InvalidSettings.
+    `existing` is "" if there is no file. `proxies` is the text of the new elements, indented by four spaces and without
+    a final newline. Raise InvalidSettings if the file cannot be merged into.
     """
     try:
         data = (existing if existing.strip() else EMPTY).encode()
@@ -66,7 +75,10 @@ def merge(existing: str, proxies: str) -> str:
 
 
 def active_proxies(settings: str | bytes) -> dict[str, list[dict[str, str]]]:
-    """The fields of the active proxies, by protocol. Maven uses the first. Raises ElementTree.ParseError."""
+    """Return the fields of each active proxy, grouped by protocol. Maven uses the first proxy of each protocol.
+
+    Raise ElementTree.ParseError if the XML is malformed.
+    """
     proxies: dict[str, list[dict[str, str]]] = {}
     for element in ElementTree.fromstring(settings).iterfind("{*}proxies/{*}proxy"):
         fields = {child.tag.rpartition("}")[2]: (child.text or "").strip() for child in element}
@@ -76,7 +88,10 @@ def active_proxies(settings: str | bytes) -> dict[str, list[dict[str, str]]]:
 
 
 def _inside(data: bytes, tag: _Tag, text: bytes, close: bytes) -> tuple[int, int, bytes]:
-    """The edit that inserts a text right after a start tag, and turns `<empty/>` into a pair of tags."""
+    """Return the edit (start, end, replacement) that inserts `text` right after a start tag.
+
+    A self-closing tag is turned into a pair of tags, for which `close` is the end tag.
+    """
     if not tag.empty:
         return tag.end, tag.end, text
     opened = data[tag.start : tag.end - 2].rstrip() + b">"
@@ -84,6 +99,9 @@ def _inside(data: bytes, tag: _Tag, text: bytes, close: bytes) -> tuple[int, int
 
 
 def _find(data: bytes) -> _Found:
+    """Parse a settings.xml, and return the byte offsets that `merge` needs. Raise InvalidSettings if it is
+    malformed.
+    """
     places = _Found()
     stack: list[str] = []
     starts: list[int] = []
@@ -125,7 +143,7 @@ def _find(data: bytes) -> _Found:
 
 
 def _tag(data: bytes, start: int) -> _Tag:
-    """The start tag at an offset. The quotes of an attribute may contain `>`."""
+    """Return the start tag that begins at the offset `start`. A `>` inside a quoted attribute does not end it."""
     quote, at = 0, start
     while quote or data[at] != ord(">"):
         if quote:

@@ -1,6 +1,8 @@
-"""The proxy of apt, dnf and yum. The guide sets it for one repository; here it holds for all.
+"""Sets the proxy of apt, dnf and yum.
 
-Formats: apt.conf(5), apt-transport-http(1) and dnf.conf(5).
+The proxy applies to all repositories, whereas the manual installation guide that mesosctl automates sets it for only
+one. For the formats, see apt.conf(5), apt-transport-http(1) and dnf.conf(5). `TOOL`, at the end, also tells `proxy
+show`, `proxy test` and `init --from` how to handle the package managers (see `tool.py`).
 """
 
 from __future__ import annotations
@@ -67,6 +69,7 @@ def dnf_conf(cluster: Cluster) -> str:
 
 
 def _list_declared_for_apt(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+    """Return the settings that `proxy show` expects apt to have. `DIRECT` lists the hosts that bypass the proxy."""
     settings = {f"Acquire::{scheme}::Proxy": url for scheme, url in list_shown_urls(cluster).items()}
     if cluster.proxy.http:
         settings["DIRECT"] = " ".join(no_proxy.for_apt(cluster, files.apt_hosts))
@@ -78,14 +81,17 @@ def _list_declared_for_dnf(cluster: Cluster, files: ProxyFiles) -> dict[str, str
 
 
 def _find_excuse_for_apt(cluster: Cluster, target: str) -> str:
-    """Return why apt cannot be told to reach a target directly. Its exceptions are single names and addresses."""
+    """Return why apt cannot be told to reach `target` directly, or "" if it can.
+
+    apt's exceptions can only be single names and addresses, not domains or networks.
+    """
     if is_address(target):
         return excuse_networks(cluster, target)
     return "" if target in no_proxy.exact(cluster) else "this tool supports domains only for its own sources"
 
 
 def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
-    """Yield the proxies in a file of apt, dnf or yum, for the takeover."""
+    """Yield (scheme, URL) for each proxy in a configuration file of apt, dnf or yum, for `init --from`."""
     for match in re.finditer(r'Acquire::(https?|ftp)::Proxy\s+"([^"]+)"', text, re.IGNORECASE):
         yield match[1].lower(), match[2]
     for match in re.finditer(r"^proxy\s*=\s*(\S+)", text, re.MULTILINE):

@@ -1,6 +1,8 @@
-"""The services that use the proxy, for commands that change nothing else. `bootstrap` reaches them in their stages.
+"""Brings a changed proxy to the services that use it: the Mesos agent, the ingress and Alertmanager.
 
-Each function returns the files that hold a service's proxy, and its restart if it needs one. None installs or starts a
+This is for `mesosctl proxy set` and `proxy unset`, which must change nothing else. `bootstrap` does not need it,
+because it configures these services in full. Each function returns the resources (desired states of a host) that hold a
+service's proxy settings, and the service itself if it has to restart for them. None of them installs or starts a
 service.
 """
 
@@ -18,15 +20,20 @@ from mesosctl.tasks.sections.ingress import Ingress
 
 
 def agent(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the agent's service, so that it restarts if its proxy variables have changed."""
     if not (host.has(Role.AGENT) and _may_run(mesos_service.AGENT, facts)):
         return []
     return [mesos_service.agent(cluster, host, facts)]
 
 
 def ingress(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """The ingress orders certificates through the proxy. Its settings name the certificates, so they come along."""
+    """Return the settings file of an ingress that orders certificates through the proxy.
+
+    The settings refer to certificate files, so those that the host does not have yet are returned too.
+    """
     if not (host.has(Role.INGRESS) and cluster.settings(Ingress).acme and ingress_service.SERVICE in facts.enabled):
         return []
+
     missing = ingress_service.certificates(cluster, host).keys() - facts.ownership.paths
     paths = {*missing, ingress_service.SETTINGS_FILE}
     declared = ingress_service.resources(cluster, host, facts)
@@ -34,9 +41,10 @@ def ingress(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def alertmanager(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Alertmanager calls webhooks through the proxy."""
+    """Return the configuration and the service of Alertmanager, which calls webhooks through the proxy."""
     if not (alertmanager_service.runs_on(cluster, host) and alertmanager_service.SERVICE in facts.enabled):
         return []
+
     paths = (alertmanager_service.CONFIGURATION, alertmanager_service.MAIL_CA)
     desired: list[Resource] = []
     for resource in alertmanager_service.resources(cluster, host, facts):
@@ -48,5 +56,8 @@ def alertmanager(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _may_run(service: str, facts: Facts) -> bool:
-    """Only systemd says what is running now."""
+    """Return whether a service may be running.
+
+    Only systemd reports what is running now, so any service that mesosctl has ever started counts too.
+    """
     return service in facts.running or service in facts.started

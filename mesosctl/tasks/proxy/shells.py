@@ -1,6 +1,8 @@
-"""The guide's chapter "Proxy": the variables of login shells, such as `http_proxy`.
+"""Sets the proxy variables of login shells, such as `http_proxy`, in /etc/profile.d/proxy.sh.
 
-curl and Python have no settings of their own, so `proxy test` probes these variables through them.
+This is the chapter "Proxy" of docs/install-guide.md. `TOOL`, at the end, also tells `proxy show`, `proxy test` and
+`init --from` how to handle the variables (see `tool.py`). `proxy test` checks them by running curl and Python, which
+have no proxy settings of their own.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""socat, with which the guide's gitproxy reaches git:// servers through the proxy."""
+"""Installs socat, with which the script `gitproxy` (see `git.py`) reaches git:// servers through the proxy."""
 
 from __future__ import annotations
 
@@ -9,11 +9,12 @@ from mesosctl.tasks.common.proxy_url import environment
 
 TITLE = "socat"
 READS_LOGIN_FILE_SINCE = {"debian": 11, "ubuntu": 22}
-"""The first release with socat 1.7.4."""
+"""For each OS, the first major release that has socat 1.7.4."""
 READS_LOGIN_FILE_SINCE_RHEL = 9
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the socat package if git is configured for a proxy."""
     proxy = cluster.proxy
     if not (proxy.http or proxy.https) or not proxy.tools.git or not facts.package_manager:
         return []

@@ -1,4 +1,7 @@
-"""Tells sudo to keep the proxy variables of login shells. Format: `env_keep` in sudoers(5)."""
+"""Makes sudo keep the proxy variables of login shells, with `env_keep` (see sudoers(5)).
+
+`TOOL`, at the end, also tells `mesosctl proxy show` how to read the setting back (see `tool.py`).
+"""
 
 from __future__ import annotations
 
@@ -22,6 +25,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+    """Return the setting that `proxy show` expects sudo to have."""
     return {"env_keep": "http_proxy https_proxy ftp_proxy no_proxy HTTP_PROXY HTTPS_PROXY FTP_PROXY NO_PROXY"}
 
 
@@ -37,7 +41,8 @@ fi
 """The part of `proxy show` that reads which variables sudo keeps."""
 
 
-# There is no `Takeover`, because sudo's files have no address. `takeover/proxy.py` sets this switch by itself.
+# There is no `Takeover` for `init --from`, because sudo's files contain no proxy URL. `takeover/proxy.py` sets this
+# switch by itself.
 TOOL = ProxyTool(
     switch="sudo",
     resources=resources,

@@ -35,7 +35,7 @@ from mesosctl.tasks.common import no_proxy
 HIDDEN = "***"
 """What `proxy show` prints in place of a login."""
 LAST = 1000
-"""The default position in the output of `proxy show` and `proxy test`. Equal positions keep the order of the list."""
+"""The default `position`, which puts a tool last in `proxy show` and `proxy test`. Ties keep the order of `TOOLS`."""
 
 _ASSIGNMENT = re.compile(
     r"""\b(https?|ftp|no)_?proxy["']?\s*[=:]\s*["']?([^\s"',;]+(?:,\s*[^\s"',;]+)*)""", re.IGNORECASE
@@ -53,7 +53,10 @@ def list_shown_urls(cluster: Cluster) -> dict[str, str]:
 
 
 def excuse_networks(cluster: Cluster, target: str) -> str:
-    """Return the excuse of a tool whose exceptions cannot be networks, if only a network covers the target."""
+    """Return why a tool cannot reach `target` directly, for tools whose exceptions cannot be networks.
+
+    The reason applies to an IP address that `no_proxy` covers only with a network. For any other target, return "".
+    """
     if is_address(target) and target not in no_proxy.exact(cluster):
         return "this tool supports only addresses, not networks"
     return ""
@@ -87,11 +90,14 @@ class SettingsReader:
     """The keys whose values are lists of words in any order."""
     is_always_installed: bool = False
     waits_for_restart: Callable[[Cluster, ProxyFiles, str, str, str], bool] | None = None
-    """Takes a key, its value and its different declared value. Returns whether a restart is all that is missing."""
+    """Decides whether a setting differs from the declared one only because the program has not been restarted yet.
+
+    Its arguments are the cluster, the host's proxy files, the key, the actual value and the declared value.
+    """
 
 
 class ProbePhase(Enum):
-    """The parts of the program of `proxy test`, in their order."""
+    """The parts of the script that `proxy test` runs on a host, in their order."""
 
     EACH_ADDRESS = auto()
     """Runs once for each http:// or https:// address."""
@@ -127,7 +133,9 @@ class RouteProbe:
     reads_variables: bool = True
     """Whether the program uses the proxy of login shells when its own tool is switched off."""
     obeys_built_in_exceptions: bool = False
-    """Whether it is expected to reach the names of `no_proxy.is_built_in` directly. Otherwise any route is right."""
+    """Whether the program must reach the targets of `no_proxy.is_built_in` directly. If not, either route is
+    accepted.
+    """
     find_excuse: Callable[[Cluster, str], str] = lambda cluster, target: ""
     """Returns why the program cannot be told to reach a name or an address directly, or "" if it can."""
     find_proxy: Callable[[PrintedValues, str], str | None] | None = None
@@ -148,7 +156,10 @@ class Takeover:
 
 @dataclass(frozen=True, kw_only=True)
 class ProxyTool:
-    """A tool that mesosctl configures for the proxy. A command skips a tool that lacks the part for it."""
+    """A tool that mesosctl configures for the proxy.
+
+    `readers`, `probes` and `takeover` are optional. A command skips the tools that lack the field which it reads.
+    """
 
     switch: str
     """Its key below `proxy.tools` in the inventory, which is also its field in `ProxyTools`."""

@@ -1,4 +1,6 @@
-"""The users of `proxy.users`, who also get the proxy in their own files for wget and Maven."""
+"""Finds the Unix users of the inventory's `proxy.users` on a host. They get the proxy in their own wget and Maven
+files.
+"""
 
 from __future__ import annotations
 
@@ -10,12 +12,15 @@ from mesosctl.tasks.common.notes import note
 
 
 def on_host(cluster: Cluster, facts: Facts) -> list[User]:
-    """Those of the users that a host has."""
+    """Return the users of `proxy.users` that exist on a host."""
     return [user_of(facts, name) for name in cluster.proxy.users if _exists(name, facts)]
 
 
 def missing_user_notes(cluster: Cluster, facts: Facts) -> list[Resource]:
-    """A missing user is no error, because not every host needs every account."""
+    """Return a note for the operator that lists the users of `proxy.users` that a host lacks, if there are any.
+
+    A missing user is not an error, because not every host needs every account.
+    """
     missing = [name for name in cluster.proxy.users if not _exists(name, facts)]
     if not missing or not cluster.proxy.configured:
         return []

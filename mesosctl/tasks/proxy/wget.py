@@ -1,6 +1,8 @@
-"""The guide's chapter "Wget Proxy": a block in the system's wgetrc, and in each user's.
+"""Sets wget's proxy, with a block of lines in /etc/wgetrc and in the .wgetrc of each user in `proxy.users`.
 
-wget2, which Fedora installs as wget, has a file of its own. Formats: "Wgetrc Commands" in wget's manual, and wget2(1).
+This is the chapter "Wget Proxy" of docs/install-guide.md. wget2, which Fedora installs as wget, has a file of its own.
+For the formats, see "Wgetrc Commands" in wget's manual, and wget2(1). `TOOL`, at the end, also tells `proxy show`,
+`proxy test` and `init --from` how to handle wget (see `tool.py`).
 """
 
 from __future__ import annotations
