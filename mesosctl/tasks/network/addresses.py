@@ -304,8 +304,8 @@ def listens_elsewhere(cluster: Cluster, host: Host) -> bool:
         Role.MASTER: "ip" in cluster.mesos.master.flags,
         Role.AGENT: "ip" in cluster.agent(host).flags,
     }
-    of_host = [is_overridden for role, is_overridden in overrides.items() if host.has(role)]
-    return bool(of_host) and all(of_host)
+    host_overrides = [is_overridden for role, is_overridden in overrides.items() if host.has(role)]
+    return bool(host_overrides) and all(host_overrides)
 
 
 def _sort_without_loopback(addresses: Iterable[str]) -> list[str]:

@@ -70,6 +70,6 @@ def signing_key(cluster: Cluster, name: str, *, address: str, path: str, revert:
 def _download(cluster: Cluster, address: str, path: str) -> str:
     """Return shell code that downloads a key to `path` in ASCII armor, and fails if the download is not a key."""
     variables = " ".join(f"{name}={sh(value)}" for name, value in environment(cluster))
-    wrong = sh(f"{address} is not a signing key: open it in a browser, and correct the address")
+    error_message = sh(f"{address} is not a signing key: open it in a browser, and correct the address")
     fetch = f"{variables} /usr/lib/apt/apt-helper download-file {sh(address)} {path}.new || exit"
-    return fetch + _AS_TEXT.format(text=sh(_TEXT), new=f"{path}.new", path=path, wrong=wrong)
+    return fetch + _AS_TEXT.format(text=sh(_TEXT), new=f"{path}.new", path=path, wrong=error_message)

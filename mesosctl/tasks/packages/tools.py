@@ -58,11 +58,12 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 def missing_packages(cluster: Cluster, facts: Facts) -> tuple[str, ...]:
     """Return the packages of the tools that a host needs and lacks."""
-    return tuple(
-        tool.debian if facts.family == "debian" else tool.redhat
-        for tool in TOOLS
-        if facts.missing_programs.intersection(tool.programs) and _is_needed(cluster, tool)
-    )
+    packages: list[str] = []
+    for tool in TOOLS:
+        is_missing = bool(facts.missing_programs.intersection(tool.programs))
+        if is_missing and _is_needed(cluster, tool):
+            packages.append(tool.debian if facts.family == "debian" else tool.redhat)
+    return tuple(packages)
 
 
 def _is_needed(cluster: Cluster, tool: Tool) -> bool:

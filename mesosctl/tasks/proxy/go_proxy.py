@@ -51,9 +51,10 @@ def _matches(rule: str, host: str, port: int) -> bool:
             return False
 
     # If the rule has a port, that must match, and the rest is compared with the host.
-    name, colon, wanted = rule.rpartition(":")
-    if colon and wanted.isdigit() and (":" not in name or name.endswith("]")):
-        if int(wanted) != port:
+    name, colon, rule_port = rule.rpartition(":")
+    is_bare_ipv6 = ":" in name and not name.endswith("]")
+    if colon and rule_port.isdigit() and not is_bare_ipv6:
+        if int(rule_port) != port:
             return False
         rule = name
 

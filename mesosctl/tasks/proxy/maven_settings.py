@@ -105,7 +105,7 @@ def _find(data: bytes) -> _Found:
     places = _Found()
     stack: list[str] = []
     starts: list[int] = []
-    identity: list[str] = []
+    id_parts: list[str] = []
     # The text was decoded as UTF-8, whatever its XML declaration says.
     parser = expat.ParserCreate("utf-8")
 
@@ -118,15 +118,15 @@ def _find(data: bytes) -> _Found:
         elif stack == ["settings", "proxies"] and places.proxies is None:
             places.proxies = _tag(data, at)
         elif stack == ["settings", "proxies", "proxy"]:
-            identity.clear()
+            id_parts.clear()
 
     def text(characters: str) -> None:
         if stack == ["settings", "proxies", "proxy", "id"]:
-            identity.append(characters)
+            id_parts.append(characters)
 
     def end(name: str) -> None:
         start = starts.pop()
-        if stack == ["settings", "proxies", "proxy"] and "".join(identity).strip() in IDS:
+        if stack == ["settings", "proxies", "proxy"] and "".join(id_parts).strip() in IDS:
             close = data.index(b">", parser.CurrentByteIndex) + 1
             blank = len(data[:start]) - len(data[:start].rstrip())
             places.ours.append((start - blank, close))

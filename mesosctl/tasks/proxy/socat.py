@@ -16,7 +16,8 @@ READS_LOGIN_FILE_SINCE_RHEL = 9
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the socat package if git is configured for a proxy."""
     proxy = cluster.proxy
-    if not (proxy.http or proxy.https) or not proxy.tools.git or not facts.package_manager:
+    git_uses_proxy = (proxy.http or proxy.https) and proxy.tools.git
+    if not git_uses_proxy or not facts.package_manager:
         return []
     return [Packages(names=("socat",), manager=facts.package_manager, proxy=environment(cluster), may_go_early=True)]
 
