@@ -1,1 +1,4 @@
-"""What the runner and several operations build on. Nothing here knows an operation or its context."""
+"""Building blocks that the runner and several operations share, such as key files and the steps that start services.
+
+Nothing in this package imports an operation or an operation's context.
+"""

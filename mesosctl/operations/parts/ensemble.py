@@ -1,8 +1,9 @@
-"""Changes a running ZooKeeper ensemble one server at a time, without losing the quorum: its members, and its TLS.
+"""Changes the members or the TLS settings of a running ZooKeeper ensemble, without losing its quorum.
 
-A new server starts first and copies the data, without a vote. Then the others are restarted one at a time, with the new
-list of members, the leader last. A server that leaves serves until the others do without it; if it leads, it first
-hands that over, because the others would not follow a leader that their list does not have.
+Servers are restarted one at a time. A joining server starts first and copies the data, without a vote. Then the others
+are restarted with the new list of members, the leader last. A leaving server keeps serving until the others no longer
+need it. If it is the leader, it first hands over the leadership, because the others would not follow a leader that is
+missing from their list.
 
 A server reads its list of members only when it starts. Each change therefore passes through three states:
 
@@ -43,10 +44,11 @@ RESTARTS = {
     TlsPhase.USED: "to use TLS among the servers",
     TlsPhase.REQUIRED: "to require TLS among the servers",
 }
+"""Why the servers restart in each phase of a TLS change, as a dry run reports it."""
 
 
 def announce(run: ApplyingRun, changes: Sequence[MemberChange]) -> None:
-    """Report in a dry run who joins and who leaves."""
+    """Add to the report of a dry run which servers will join or leave, and in what order."""
     for number, change in enumerate(changes, 1):
         names = ", ".join(_members(change.after))
         text = f"{'joins' if change.joins else 'leaves'}, step {number} of {len(changes)}; the members will be {names}"
@@ -56,9 +58,10 @@ def announce(run: ApplyingRun, changes: Sequence[MemberChange]) -> None:
 
 
 def change_members(run: ApplyingRun, cluster: Cluster, changes: Sequence[MemberChange], mode: Mode) -> Cluster:
-    """Make the changes, and return the cluster with its members after them.
+    """Make the changes one after the other, and return the cluster with the members that it then has.
 
-    These are the declared ones. If a server fails, the changes stop there, and the next run continues.
+    If all succeed, that is `cluster`, as the inventory declares it. If a server fails, the changes stop there, and the
+    next run continues them.
     """
     for change in changes:
         if not _Turn(run, change, mode).take():
@@ -71,7 +74,10 @@ def change_members(run: ApplyingRun, cluster: Cluster, changes: Sequence[MemberC
 
 
 def change_tls(run: ApplyingRun, cluster: Cluster, phases: Sequence[TlsPhase], mode: Mode) -> bool:
-    """Restart all servers once for each phase; a dry run only reports that. Returns False if one of them failed."""
+    """Restart all servers once for each TLS phase, and return False if a server failed.
+
+    A dry run only reports the restarts.
+    """
     names = _members(cluster)
     for phase in phases:
         if not mode.write:
@@ -88,6 +94,7 @@ def change_tls(run: ApplyingRun, cluster: Cluster, phases: Sequence[TlsPhase], m
 
 
 def _tell(run: ApplyingRun, host: str, reached: Cluster) -> None:
+    """Add a note to the host's report that lists the members which the ensemble has after a failed change."""
     if host in run.report.hosts:
         names = ", ".join(_members(reached))
         run.report.hosts[host].notes.append(
@@ -96,7 +103,7 @@ def _tell(run: ApplyingRun, host: str, reached: Cluster) -> None:
 
 
 class _Servers:
-    """Reconfigures servers in a stage of their own, which has this title."""
+    """Reconfigures ZooKeeper servers in extra stages of a run. `title` is part of the name of those stages."""
 
     def __init__(self, run: ApplyingRun, title: str, mode: Mode) -> None:
         self._run = run
@@ -104,7 +111,10 @@ class _Servers:
         self._mode = mode
 
     def bring_about(self, cluster: Cluster, names: Sequence[str]) -> bool:
-        """Configure these servers for `cluster`, and start or restart them in order. False if one failed."""
+        """Configure the servers in `names` for `cluster`, and start or restart them in a safe order.
+
+        Servers that have failed earlier in the run are skipped. Returns False if none is left, or if one fails now.
+        """
         here = {name: cluster.host(name) for name in names if self._run.is_alive(name)}
         facts = self._run.facts
         self._stage(
@@ -117,15 +127,18 @@ class _Servers:
                 for name, host in here.items()
             },
         )
-        # Membership is checked only once all have the list: the first of two servers has no quorum without the second,
-        # and a new one has no vote until the others know it.
+
+        # Check membership only once all servers have the new list. The first of two servers has no quorum without the
+        # second, and a new server has no vote until the others know it.
         if len(names) == len(_members(cluster)):
             self._stage(cluster, {name: [_takes_part(cluster)] for name in here})
+
         # Restarts may have moved the leadership, and the next step decides by these facts.
         self._look_again(cluster, here)
         return bool(here) and all(map(self._run.is_alive, here))
 
     def _stage(self, cluster: Cluster, resources: Mapping[str, Sequence[Resource]]) -> None:
+        """Apply these resources, given by host name, restarting the servers in an order that keeps the quorum."""
         stage = StageRun(
             run=self._run, name=f"{STAGE} {self._title}", resources=resources, mode=self._mode, is_last=False
         )
@@ -148,36 +161,41 @@ class _Servers:
 
 
 class _Turn(_Servers):
-    """A change of members, from quorum to quorum. Its steps return whether all servers take part afterwards."""
+    """Adds or removes one server, in an order that keeps the quorum."""
 
     def __init__(self, run: ApplyingRun, change: MemberChange, mode: Mode) -> None:
         super().__init__(run, str(change), mode)
         self._change = change
 
     def take(self) -> bool:
-        """Make the change."""
+        """Make the change, and return whether all servers take part in the ensemble afterwards."""
         before, after, host = self._change.before, self._change.after, self._change.host
         members = _members(before)
         # The old members need a quorum first: a new server can copy the data only from a leader.
         if not self._have_quorum(members) and not self.bring_about(before, members):
             return False
+
         if self._change.joins:
             # The new server starts first. The longer list may need a larger majority, which the others alone would lack
             # while one of them restarts.
             return self.bring_about(after, [host]) and self.bring_about(after, _members(after))
+
         stay = [name for name in members if name != host]
         # A lost server can neither hand over nor be stopped. The others only drop it from their lists.
         if not self._run.is_alive(host):
             return self.bring_about(after, stay)
+
         if len(stay) == 2:
-            # With a list of two, a server cannot follow a leader of three. It would miss what is written meanwhile, and
-            # the other one could not serve without it.
+            # Stop the leaving server first. A server whose list has two members cannot follow a leader whose list has
+            # three. It would miss what is written meanwhile, and the other remaining server could not serve without it.
             return self._retire(host) and self.bring_about(after, stay)
+
         # A restarted server would not follow a leader that its new list lacks, and would stay out of the quorum.
         if len(stay) > 1 and self._run.facts[host].zookeeper.mode == "leader":
             server = service.resources(before, before.host(host), self._run.facts[host])
             self._stage(before, {host: [_handed_over(), *server]})
-        # It is stopped last, because servers with the old list may need its vote while another one restarts.
+        # The leaving server is stopped last, because servers with the old list may need its vote while another one
+        # restarts.
         return self.bring_about(after, stay) and self._retire(host)
 
     def _have_quorum(self, members: Sequence[str]) -> bool:
@@ -185,7 +203,7 @@ class _Turn(_Servers):
         return len(serving) >= majority(len(members))
 
     def _retire(self, name: str) -> bool:
-        """Configure a host as one without a server. Returns whether that has succeeded."""
+        """Reconfigure the host so that it runs no ZooKeeper server, and return whether that succeeded."""
         after = self._change.after
         self._stage(after, {name: configuration.resources(after, after.host(name), self._run.facts[name])})
         self._look_again(after, [name])
@@ -197,7 +215,7 @@ def _members(cluster: Cluster) -> list[str]:
 
 
 def _handed_over() -> Command:
-    """Makes the service restart: the other servers elect another leader meanwhile."""
+    """Return a resource that makes ZooKeeper restart, so that the other servers elect another leader meanwhile."""
     return Command(
         name="leadership handover",
         check=f"[ -e {STATE_DIR}/dirty/zookeeper ]",
@@ -207,7 +225,7 @@ def _handed_over() -> Command:
 
 
 def _takes_part(cluster: Cluster) -> Command:
-    """Waits until a server is a member of the quorum."""
+    """Return a resource that waits until the server is a member of the quorum."""
     check = f"{service.srvr(cluster)} | grep -q '^Mode: '"
     wait = f"for _ in $(seq {service.READY_TIMEOUT}); do ! {{ {check}; }} || exit 0; sleep 1; done"
     return Command(name="member of the ensemble", check=check, apply=f"{wait}; exit 1")

@@ -1,25 +1,28 @@
-"""The cluster's key files: the operator's key, with which the control machine logs in, and the nodes' key.
+"""Creates, rotates and deletes the files of a cluster's SSH keys on the control machine, where mesosctl runs.
 
-This module handles files only; `mesosctl.tasks.ssh.keys` puts the public halves on the hosts.
+A cluster has two key pairs. The control machine logs in to the hosts with the *operator's key*. The masters log in to
+the other hosts with the *nodes' key*. This module handles only the files in the cluster's state folder, and returns
+`Keys`. The component `ssh_keys` (`mesosctl.tasks.ssh.keys`) then puts the public halves on the hosts. Every function
+that uses the state folder may raise MesosctlError.
 
-First contact (`keys push`): `ensure`, then apply `ssh_keys` with the keys it returns (`replace(cluster, keys=…)`).
-Login uses whatever works without the new key, e.g. a password.
+`keys push` calls `ensure_keys`, and applies `ssh_keys` with the result (`replace(cluster, keys=…)`). It logs in with
+whatever works without the new key, such as a password.
 
-Rotation (`keys rotate`), each step safe to repeat after an interruption:
+`keys rotate` takes three steps, each of which is safe to repeat after an interruption:
 
-1. `stage` creates new keys next to the present ones and returns both: authorise them on all hosts. Login still uses the
-   present key.
-2. Only when every host has taken them: `adopt` puts the new keys in place of the present ones.
-3. Apply `ssh_keys` again with the keys that `adopt` returns: the hosts forget the old public halves, the masters get
-   the new private half.
+1. `stage_rotation` creates new keys (the "successors") next to the present ones. Both generations are authorised on all
+   hosts. Logins still use the present key.
+2. Only when every host has them, `adopt_staged_keys` puts the new keys in place of the present ones.
+3. `ssh_keys` is applied again. The hosts forget the old public halves, and the masters get the new private half.
 
-If step 1 fails for a host, nothing is lost: repeat it, or `discard` the new keys and apply `ssh_keys` with `present`.
+If step 1 fails for a host, nothing is lost. Repeat it, or call `discard_staged_keys` and apply `ssh_keys` with the keys
+from `read_keys`.
 
-Revocation (`keys revoke`): apply `ssh_keys` with the keys that `revoked` returns, then `remove`.
+`keys revoke` applies `ssh_keys` with the result of `mark_all_replaced`, and then calls `remove_keys`.
 
-Several operators: each control machine has an operator's key of its own, and all share the nodes' key. `shared` takes
-that from the masters, so that a control machine with a new or older state folder keeps using the current key. A key
-that was replaced is in the cluster's record, and is never installed again.
+If there are several operators, each control machine has its own operator's key, and all share the nodes' key.
+`merge_keys_from_hosts` takes that key from the masters, so that a control machine with a new or outdated state folder
+keeps using the current one. The servers remember which keys were replaced, and those are never installed again.
 """
 
 from __future__ import annotations
@@ -49,11 +52,11 @@ TO_BE_MADE = Keys(
     node_public="(the nodes' new public key)",
     node_private=Secret("to be made", "(the nodes' new private key)"),
 )
-"""Stands in a dry run for keys that do not exist yet."""
+"""Placeholders that a dry run shows for keys that do not exist yet."""
 
 
 def ensure(cluster: Cluster) -> Keys:
-    """The cluster's keys, created if there are none. Like all functions here, raises MesosctlError."""
+    """Return the cluster's keys, and create those that do not exist yet."""
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
         for path in (state.operator_key, state.node_key):
@@ -62,25 +65,31 @@ def ensure(cluster: Cluster) -> Keys:
 
 
 def choose_keys_for_run(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys:
-    """The keys for a run that is not about keys. Only a cluster's first control machine gets an operator's key unasked:
-    a CI job would leave a new one behind each time."""
+    """Return the keys for a run whose purpose is not to change keys, such as `bootstrap`.
+
+    Only the first control machine of a cluster gets an operator's key without asking for one. Otherwise a CI job would
+    leave a new key on the hosts each time. Without `store` no file is written, and placeholders stand for the keys that
+    would be created.
+    """
     keys = cluster.keys
+    # Another control machine has been here first, so only take over the nodes' key from the masters.
     if not keys.operator_public and any(host.ssh.operator_keys for host in facts.values()):
         keys = replace(keys, node_public=keys.node_public or TO_BE_MADE.node_public)
         keys = shared(replace(cluster, keys=keys), facts, store=store)
         return keys if keys.node_private else replace(keys, node_public="", leaves_node_key=True)
+
     if store:
         keys = ensure(cluster)
     return shared(replace(cluster, keys=keys if keys.operator_public else TO_BE_MADE), facts, store=store)
 
 
 def needs_own_key(cluster: Cluster) -> bool:
-    """Whether this machine's operator's key came with an import, or has been revoked."""
+    """Whether this machine's operator's key must be replaced: it was imported from another machine, or is revoked."""
     return is_borrowed(cluster) or _is_among(cluster, revoked_lines(cluster).splitlines())
 
 
 def is_borrowed(cluster: Cluster) -> bool:
-    """Whether this machine's operator's key came with an import."""
+    """Whether this machine's operator's key was imported from another control machine."""
     return _is_among(cluster, lines_of(ClusterState(cluster.state_dir).borrowed_key))
 
 
@@ -89,7 +98,7 @@ def _is_among(cluster: Cluster, lines: list[str]) -> bool:
 
 
 def stage_own(cluster: Cluster) -> Keys:
-    """Create the successor of the operator's key alone. Returns the keys with it."""
+    """Create a successor of the operator's key only, and return the keys with the successor as the operator's key."""
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
         _ensure(state.node_key, cluster.name)
@@ -98,23 +107,26 @@ def stage_own(cluster: Cluster) -> Keys:
 
 
 def adopt_own(cluster: Cluster) -> None:
-    """Use the key of `stage_own`. The previous one is not revoked, because its owner still needs it."""
+    """Put the key from `stage_operator_key` in place of the present one.
+
+    The previous key is not revoked, because the machine from which it was imported still needs it.
+    """
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
         _succeed(state.operator_key, cluster.name)
 
 
 def present(cluster: Cluster) -> Keys:
-    """The keys in use; empty if there are none."""
+    """Return the keys in use. Their fields are empty if there are none."""
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
         return _keys(state)
 
 
 def stage(cluster: Cluster) -> Keys:
-    """Create the successors of both keys, or find those of an interrupted rotation.
+    """Create the successors of both keys, unless an interrupted rotation has left some.
 
-    Returns the keys in use, with the public halves of both generations, one a line.
+    Returns the keys in use, but each public field has two lines: the present key and its successor.
     """
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
@@ -129,12 +141,14 @@ def stage(cluster: Cluster) -> Keys:
 
 
 def staged_operator_key(cluster: Cluster) -> Path:
-    """The private half of the operator's staged key, to try it before it is adopted."""
+    """Return the path of the private half of the operator's staged key, so that it can be tried before it is
+    adopted.
+    """
     return _successor(ClusterState(cluster.state_dir).operator_key)
 
 
 def adopt(cluster: Cluster) -> Keys:
-    """Put the staged keys in place of the present ones, and return them."""
+    """Put the staged keys in place of the present ones, record the old ones as replaced, and return the new ones."""
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
         for path in (state.operator_key, state.node_key):
@@ -145,15 +159,18 @@ def adopt(cluster: Cluster) -> Keys:
 
 
 def shared(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys:
-    """The cluster's keys, with what the servers know of them; `store` keeps the masters' nodes' key here.
+    """Return the cluster's keys, completed with what the hosts know.
 
-    Without keys there is nothing to share. If the masters differ, the control machine's own key counts if one has it,
-    otherwise the one that most have.
+    This adds the revoked keys and the keys of other operators, and chooses the nodes' key. This machine's own nodes'
+    key wins if a master has it. Otherwise the one that most masters have is used, and `store` saves it in the state
+    folder. A revoked key is never chosen, and a machine that has no nodes' key gets none.
     """
     keys = replace(cluster.keys, replaced=revoked_lines(cluster), colleagues=_colleagues(cluster, facts))
     replaced = {key_of(line) for line in keys.replaced.splitlines()}
+
     counts: Counter[str] = Counter()
     for host_facts in facts.values():
+        # A master reports its key only if that differs from this machine's.
         is_own = host_facts.ssh.has_node_key and host_facts.ssh.node_key is None
         if is_own and key_of(keys.node_public) not in replaced:
             return keys
@@ -163,26 +180,29 @@ def shared(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys
             counts[private] += 1
     if not counts or not keys.node_public:
         return keys
+
     [(private, _)] = counts.most_common(1)
     if store:
         state = ClusterState(cluster.state_dir)
         with state_folder(state):
             write_private(state.node_key, private)
             _ensure(state.node_key, cluster.name)
+
     public = _public_of(private, cluster.name)
+    # During a rotation, the second line is the staged key, which must stay authorised.
     successors = keys.node_public.splitlines()[1:]
     return replace(keys, node_public="\n".join([public, *successors]), node_private=Secret("the masters", private))
 
 
 def revoked(cluster: Cluster) -> Keys:
-    """The cluster without keys, with those in use and those of an unfinished rotation marked as replaced."""
+    """Return `Keys` in which no key is in use, and both the present and the staged keys count as replaced."""
     keys, state = present(cluster), ClusterState(cluster.state_dir)
     staged = [_public(_successor(path)) for path in (state.operator_key, state.node_key)]
     return Keys(replaced="\n".join(filter(None, (keys.replaced, keys.operator_public, keys.node_public, *staged))))
 
 
 def public_key(key: str) -> str:
-    """The line of a public key that is given as text or as a file. Raises UsageError."""
+    """Return the line of a public key that is given as text or as a path. Raises UsageError if it is no such key."""
     path = Path(key)
     text = (path.read_text(encoding="utf-8", errors="replace") if os.path.isfile(path) else key).strip()
     if "\n" in text or not re.fullmatch(r"[\w.@-]+ AAAA\S+", key_of(text)):
@@ -191,9 +211,10 @@ def public_key(key: str) -> str:
 
 
 def revoke_operator(cluster: Cluster, key: str, *, store: bool = True) -> Keys:
-    """The cluster's keys, with the public key of another operator as a replaced one.
+    """Return the cluster's keys, with another operator's public key among the replaced ones.
 
-    `key` is its text or a file; `store` also records here that it was replaced.
+    `key` is the text of that key or a path. With `store`, the revocation is also recorded in the state folder. Raises
+    UsageError for this machine's own key.
     """
     text = public_key(key)
     state = ClusterState(cluster.state_dir)
@@ -202,6 +223,7 @@ def revoke_operator(cluster: Cluster, key: str, *, store: bool = True) -> Keys:
         if needs_own_key(cluster):
             fix = "first give this machine a key of its own: mesosctl keys push"
         raise UsageError("that is your own key", fix=fix)
+
     if not store:
         return replace(cluster.keys, replaced="\n".join(filter(None, (cluster.keys.replaced, text))))
     with state_folder(state):
@@ -210,14 +232,13 @@ def revoke_operator(cluster: Cluster, key: str, *, store: bool = True) -> Keys:
 
 
 def is_node_key(cluster: Cluster, facts: Mapping[str, Facts], line: str) -> bool:
-    """Whether the masters or this machine use that public key as the nodes' key."""
+    """Whether the masters or this machine use the public key in `line` as the nodes' key, and it is not revoked."""
     on_masters = (host.ssh.node_key.reveal() for host in facts.values() if host.ssh.node_key)
     in_use = {cluster.keys.node_public, *(_public_of(private, cluster.name) for private in on_masters)}
     return key_of(line) in map(key_of, in_use) and key_of(line) not in map(key_of, revoked_lines(cluster).splitlines())
 
 
 def discard(cluster: Cluster) -> None:
-    """Delete the staged keys."""
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
         for path in (state.operator_key, state.node_key):
@@ -234,13 +255,18 @@ def remove(cluster: Cluster) -> None:
 
 
 def _colleagues(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:
-    """The operators' keys that all servers accept. One that was down may still have a key that is no longer wanted."""
+    """Return the operators' keys that all servers accept.
+
+    A key that only some servers have is left out, because a server that was down may still have one that is no longer
+    wanted.
+    """
     logins = ((facts[host.name].ssh, host.ssh.user) for host in servers(cluster) if host.name in facts)
     accepted = [lines for ssh, user in logins if (lines := ssh.operator_keys.get(ssh.login or user))]
     return tuple(line for line in accepted[0] if all(line in lines for lines in accepted)) if accepted else ()
 
 
 def _succeed(path: Path, cluster: str) -> None:
+    """Put the staged successor of the key at `path` in its place."""
     _successor(path).replace(path)
     sync_folder(path.parent)
     _ensure(path, cluster)
@@ -264,15 +290,17 @@ def _ensure(path: Path, cluster: str) -> None:
         raise MesosctlError(
             "is not a private key", where=str(path), fix="restore it, or move it away and run: mesosctl keys push"
         ) from None
+
     line = f"{_line(key, cluster)}\n"
     if path.name.startswith(ClusterState(path.parent).operator_key.name):
-        line = f"{line.strip()} {lock.owner()}\n"  # hosts have the keys of several operators
+        # Hosts have the keys of several operators, so the comment tells whose key this is.
+        line = f"{line.strip()} {lock.owner()}\n"
     if not _public_path(path).exists() or _public_path(path).read_text(encoding="utf-8") != line:
         write_private(_public_path(path), line)
 
 
 def _public_of(private: str, cluster: str) -> str:
-    """The public half of a private key, "" if that is not one."""
+    """Return the public half of a private key, or "" if the text is not a private key."""
     from cryptography.hazmat.primitives import serialization
 
     try:

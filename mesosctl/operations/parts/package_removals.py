@@ -1,8 +1,8 @@
-"""Finds packages that an installation would remove from hosts or upgrade, before a run changes anything.
+"""Predicts which other packages would be removed or upgraded when mesosctl installs its packages on a host.
 
-The hosts' package managers report them from their present package lists (`package_removals.sh`). For a package that no
-list has yet, nothing can be foreseen. The installation itself removes only what was foreseen and accepted
-(`Packages.may_remove`).
+Each host's package manager works that out from its present package lists (`package_removals.sh`), before a run changes
+anything. Nothing can be predicted for a package that is in no list yet. The installation itself may remove only the
+packages that were predicted and that the operator has accepted (`Packages.may_remove`).
 """
 
 from __future__ import annotations
@@ -28,14 +28,17 @@ SOFTWARE = tasks.stage("packages")
 
 
 def with_packages(cluster: Cluster, host: Host, facts: Facts, execute: Execute, stage: tasks.Stage = SOFTWARE) -> Facts:
-    """Return the facts of a host with `Extra.PACKAGES`. Raises TransportError."""
+    """Return the host's facts, completed with what installing the stage's packages would do (`Extra.PACKAGES`).
+
+    `execute` runs a program on the host. Raises TransportError.
+    """
     packages = (item for item in tasks.resources_of(stage, cluster, host, facts) if isinstance(item, Packages))
     in_doubt = [item for item in packages if not facts.installed_packages.issuperset(item.names)]
     return replace(facts, packages=foresee(host, in_doubt, execute))
 
 
 def announce(run: Run) -> None:
-    """Note in the report of a dry run which other packages will be upgraded, and what cannot be foreseen."""
+    """Note in the report of a dry run which other packages will be upgraded, and what cannot be predicted."""
     for host in run.alive:
         if not Extra.PACKAGES.is_in(run.facts[host.name]):
             continue
@@ -64,7 +67,7 @@ def foresee(host: Host, packages: Sequence[Packages], execute: Execute) -> Packa
 
 
 def read(answer: PrintedValues) -> PackageFacts:
-    """Read the answer of `package_removals.sh`."""
+    """Parse the output of `package_removals.sh`."""
     return PackageFacts(
         removed=tuple(answer.first("removed").split()),
         removed_for=tuple(answer.first("removed_for").split()),
@@ -74,8 +77,10 @@ def read(answer: PrintedValues) -> PackageFacts:
 
 
 def permitted(resources: Sequence[Resource], facts: Facts) -> list[Resource]:
-    """The same resources, allowed to remove the foreseen packages: a run that passed the safety checks has accepted
-    them."""
+    """Return the resources, with permission to remove the packages whose removal was predicted.
+
+    If a run has passed the safety checks, the operator has accepted those removals.
+    """
     removed = facts.packages.removed if Extra.PACKAGES.is_in(facts) else ()
     if not removed:
         return list(resources)

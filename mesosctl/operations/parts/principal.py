@@ -1,8 +1,9 @@
-"""Gives Marathon another principal in a running cluster of Apache Mesos, while its tasks keep running.
+"""Changes Marathon's principal in a running cluster of Apache Mesos, while its tasks keep running.
 
-Apache's masters refuse a framework that subscribes again with another principal. The leading one knows it from Marathon
-itself or, after a restart, from the agents that run Marathon's tasks. So Marathons and agents stop, the leading master
-restarts, and Marathon registers before the agents do, which take over its new principal.
+The principal is the name under which a framework authenticates to the masters. Apache's masters refuse a framework that
+subscribes again with another principal. The leading master learns the old principal from Marathon itself or, after a
+restart, from the agents that run Marathon's tasks. So the Marathons and the agents are stopped, and the leading master
+is restarted. Marathon then registers before the agents do, and the agents take over its new principal.
 """
 
 from __future__ import annotations
@@ -24,17 +25,23 @@ from mesosctl.tasks.mesos.agent import COMPONENT as AGENT
 from mesosctl.tasks.mesos.master import COMPONENT as MASTER
 
 STAGE = MARATHON.stage
-"""The stage that this precedes."""
+"""The stage of a run before which the principal is changed."""
 ABSENCE = 300
-"""Seconds until an agent starts by itself, should the run end in between: executors wait for it for 15 minutes."""
+"""After how many seconds a stopped agent starts by itself, in case the run dies. Executors wait for 15 minutes."""
 AWAY = "/run/mesosctl-agent-away"
+"""The file that exists on an agent's host while that automatic start is pending."""
 
 
 def is_due(run: ApplyingRun, cluster: Cluster) -> bool:
-    """Whether Marathon has run with another principal than the declared one, or the leading master still has that."""
+    """Whether the principal has to be changed.
+
+    It does if Marathon has run with a principal that differs from the inventory's, or if the leading master still knows
+    Marathon by such a principal.
+    """
     runs = any(MASTER.service in facts.running for facts in run.facts.values())
     if runs and principal.former(cluster, run.facts) is not None:
         return True
+
     results: list[Result] = []
 
     def look(host: Host) -> None:
@@ -46,7 +53,7 @@ def is_due(run: ApplyingRun, cluster: Cluster) -> bool:
 
 
 def announce(run: ApplyingRun, cluster: Cluster) -> None:
-    """Report in a dry run what will happen."""
+    """Add to the report of a dry run what the change of the principal will do."""
     text = (
         f"becomes {principal.declared(cluster) or 'none'}: Marathons and agents will stop, the leading master will "
         "restart, and all will start again. Tasks will keep running"
@@ -58,9 +65,10 @@ def announce(run: ApplyingRun, cluster: Cluster) -> None:
 
 
 def change(run: ApplyingRun, cluster: Cluster) -> None:
-    """Let Marathon register again.
+    """Restart the services in the order that lets Marathon register with its new principal.
 
-    The Marathons stay as they are if a host is missing: its agent would tell the masters of the former principal.
+    If a master, agent or Marathon host is missing from the run, nothing is changed and the Marathon hosts are marked as
+    failed. A missing agent would tell the masters the old principal.
     """
     alive = {host.name for host in run.alive}
     missing = [host.name for host in cluster.hosts if host.name not in alive and _takes_part(host)]
@@ -73,6 +81,7 @@ def change(run: ApplyingRun, cluster: Cluster) -> None:
     def started(stage: str, host: Host) -> list[Resource]:
         return list(services.started(tasks.stage(stage)).resources(cluster, host, run.facts[host.name]))
 
+    # Stop the Marathons and the agents, and make the leading master forget the old principal.
     _take(run, {host.name: [*_stopped(run, cluster, host), *_away(run, cluster, host)] for host in run.alive})
     masters = [host for host in run.alive if host.has(Role.MASTER)]
     _take(
@@ -82,6 +91,8 @@ def change(run: ApplyingRun, cluster: Cluster) -> None:
             for host in masters
         },
     )
+
+    # The agents may return only when Marathon has registered.
     _take(run, {host.name: started(MARATHON.stage, host) for host in run.alive if host.has(Role.MARATHON)})
     _take(run, {host.name: [principal.registered(cluster, host)] for host in masters})
     _take(run, {host.name: [_BACK, *started(AGENT.stage, host)] for host in run.alive if host.has(Role.AGENT)})
@@ -108,7 +119,10 @@ def _stopped(run: ApplyingRun, cluster: Cluster, host: Host) -> Sequence[Resourc
 
 
 def _away(run: ApplyingRun, cluster: Cluster, host: Host) -> list[Resource]:
-    """The agent stops, and comes back in time whatever becomes of this run."""
+    """Return the commands that stop the host's agent, and that start it again after `ABSENCE` seconds.
+
+    A background process makes that start, so it happens even if this run dies. Deleting the file `AWAY` cancels it.
+    """
     facts = run.facts[host.name]
     start = f"systemctl start {AGENT.service}" if facts.init == "systemd" else f"/etc/init.d/{AGENT.service} start"
     later = f'sleep {ABSENCE}; [ "$(cat {AWAY})" != $0 ] || {{ rm {AWAY}; {start}; }}'
@@ -120,3 +134,4 @@ def _away(run: ApplyingRun, cluster: Cluster, host: Host) -> list[Resource]:
 
 
 _BACK = Command(name=f"{AGENT.service} comes back", check=f"[ ! -e {AWAY} ]", apply=f"rm {AWAY}")
+"""Cancels the automatic start of the agent."""

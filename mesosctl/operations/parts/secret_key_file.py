@@ -1,6 +1,7 @@
-"""The control machine's copy of the keys that encrypt the secrets of apps.
+"""Stores the control machine's copy of the keys with which Marathon encrypts the secrets of apps.
 
-It has a file of its own, because earlier releases drop what they do not know when they rewrite `secrets.json`.
+The control machine is where mesosctl runs. The keys have a file of their own in its state folder, because earlier
+releases drop unknown fields when they rewrite `secrets.json`.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ KEPT = ".before-repair"
 
 
 def read(state: ClusterState) -> SecretKeys:
-    """Raises MesosctlError."""
+    """Return the stored keys, or none if there is no file. Raises MesosctlError if the file cannot be read."""
     try:
         return parse_keys(state.secret_keys.read_bytes())
     except FileNotFoundError:
@@ -33,13 +34,19 @@ def read(state: ClusterState) -> SecretKeys:
 
 
 def keep(state: ClusterState, keys: SecretKeys, *, create: bool = False) -> SecretKeys:
-    """Add keys to the stored ones, and return all. With `create`, a first key is generated. Raises MesosctlError."""
+    """Add `keys` to the stored ones, and return them all. Raises MesosctlError.
+
+    With `create`, a first key is generated if there is none.
+    """
     stored = read(state)
     if set(keys) <= set(stored) and (stored or not create):
         return stored
+
     with state_folder(state):
-        stored = read(state)  # another process may have been first
+        # Read again, because another process may have written the file in the meantime.
+        stored = read(state)
         merged = merge_keys(stored, keys) or (_new_key(),)
+        # Keep a copy of a damaged file, since rewriting it drops whatever could not be parsed.
         if state.secret_keys.exists() and state.secret_keys.read_bytes() != format_keys(stored).encode():
             keep_copy(state.secret_keys, KEPT)
         write_private(state.secret_keys, format_keys(merged))
@@ -47,9 +54,11 @@ def keep(state: ClusterState, keys: SecretKeys, *, create: bool = False) -> Secr
 
 
 def add_secret_keys(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool, create: bool = False) -> Cluster:
-    """The cluster with the keys of this machine and of its servers. Root on an agent must not add one.
+    """Return the cluster with the secret keys that this machine and the cluster's servers have.
 
-    With `store` they are kept here before any host gets or loses one. Raises MesosctlError.
+    Keys on other hosts are ignored, because root on an agent must not be able to add one. With `store`, all keys are
+    saved on this machine, before any host gets or loses one. With `create`, a first key is generated if there is none.
+    Raises MesosctlError.
     """
     servers = (
         host_facts for name, host_facts in facts.items() if cluster.has_host(name) and cluster.host(name).is_server

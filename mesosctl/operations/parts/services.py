@@ -1,4 +1,8 @@
-"""The steps that start, restart and stop the cluster's services."""
+"""Builds the steps that start, restart and stop the cluster's services.
+
+A `Step` is one stage of a run, with a function that returns the resources (services, files, commands) that each host
+must have in that stage. `start-cluster`, `restart`, `stop-cluster` and other operations apply these steps.
+"""
 
 from __future__ import annotations
 
@@ -20,13 +24,13 @@ from mesosctl.templates.filters import sh
 
 
 def start_steps() -> list[Step]:
-    """The steps of start-cluster. They start the installed services and wait until they are ready."""
+    """Return the steps of `start-cluster`, which start the installed services and wait until they are ready."""
     stages = (tasks.stage(component.stage) for component in COMPONENTS)
     return [Step(stage, partial(_installed_services, stage), Effect.START) for stage in stages]
 
 
 def started(stage: tasks.Stage) -> Step:
-    """A whole stage as in bootstrap, except that it also starts stopped services."""
+    """Return a step that applies a whole stage as `bootstrap` does, and also starts its stopped services."""
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         declared = tasks.resources_of(stage, cluster, host, facts)
@@ -36,7 +40,10 @@ def started(stage: tasks.Stage) -> Step:
 
 
 def outline(stage: tasks.Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """The resources of a stage, for a command that writes none of its files, and so may lack the proxy's password."""
+    """Return the resources of a stage for a command that writes none of its files.
+
+    The proxy's password is left out, because such a command may not have it.
+    """
     return tasks.resources_of(stage, _without_proxy_password(cluster), host, facts)
 
 
@@ -46,13 +53,18 @@ def _without_proxy_password(cluster: Cluster) -> Cluster:
 
 
 def _installed_services(stage: tasks.Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the stage's services that are installed on the host, each set to be started."""
     declared = outline(stage, cluster, host, facts)
     left_out = not_installed(declared, facts)
     return [replace(item, start=True) for item in declared if isinstance(item, Service) and item.name not in left_out]
 
 
 def not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
-    """Return the services that only `bootstrap` may start: it has yet to write their units, or to take them over."""
+    """Return the names of the services that only `bootstrap` may start.
+
+    Those are the services that are not enabled yet, and whose unit `bootstrap` still has to write, or which it still
+    has to take over from an installation that mesosctl did not make.
+    """
     unwritten = {item.path for item in declared if isinstance(item, File)} - facts.ownership.paths
     foreign = facts.mesos.strangers.keys() - facts.mesos.installed
     if facts.zookeeper.config != "absent" and not facts.zookeeper.ours:
@@ -62,8 +74,10 @@ def not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
 
 
 def restart_step(component: Component, request: str) -> Step:
-    """Restart a component on all its hosts, in the order in which bootstrap does it for a changed setting. `request`
-    identifies this restart: a host that an interrupted run has already restarted for it is skipped."""
+    """Return the step that restarts a component on all its hosts, in the same order as `bootstrap` would.
+
+    `request` identifies this restart. A host that an interrupted run has already restarted for it is skipped.
+    """
     stage = tasks.stage(component.stage)
     mark = sh(f"/run/mesosctl-restart-{component.service}")
 
@@ -81,18 +95,18 @@ def restart_step(component: Component, request: str) -> Step:
 
 
 def stop_steps() -> list[Step]:
-    """The steps of stop-cluster. The services stay enabled, and start again after a reboot."""
+    """Return the steps of `stop-cluster`. The services stay enabled, and start again after a reboot."""
     return [stop_step(component) for component in reversed(COMPONENTS)]
 
 
 def stop_step(component: Component) -> Step:
-    """Stop a component on all its hosts."""
+    """Return the step that stops a component on all its hosts."""
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         if not host.has(component.role):
             return []
         if facts.init == "systemd":
-            # a service that waits for its next start after a failure is not active, but would run again
+            # A service that waits for its next start after a failure is not "active", but would run again.
             state = f"systemctl show -p ActiveState --value {sh(f'{component.service}.service')}"
             runs = f"case $({state}) in inactive | failed) false ;; esac"
             stop = f"systemctl stop {sh(f'{component.service}.service')}"

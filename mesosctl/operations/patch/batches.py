@@ -1,4 +1,9 @@
-"""Which agents take their turns together: as many as the others have room for, and as the apps can spare."""
+"""Chooses which hosts `patch` and `reboot` handle at the same time.
+
+A host's "turn" consists of its updates and its reboot, and a "batch" is a group of hosts that take their turns
+together. Only hosts that are nothing but agents share a batch. It has as many of them as the other agents have room for
+and the apps can spare.
+"""
 
 from __future__ import annotations
 
@@ -17,25 +22,29 @@ from mesosctl.operations.patch.planning import Turn, is_server
 
 @dataclass(frozen=True, slots=True)
 class Occupancy:
-    """What runs where at one moment."""
+    """A snapshot of what runs on which agent."""
 
     agents: Sequence[Agent] = ()
     workloads: Mapping[str, AppState] = field(default_factory=dict)
+    """Marathon's apps and pods, by id."""
     others: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The names of other frameworks than Marathon, by the id of an agent."""
+    """The names of the frameworks other than Marathon on each agent, by agent id."""
     runs: Mapping[str, tuple[ActiveRun, ...]] = field(default_factory=dict)
-    """By the host name of an agent."""
+    """The active runs of jobs, by the host name of their agent."""
 
     def moves(self, host: Host) -> Moves | None:
-        """What a drain of this host alone would do. None if it has no registered agent."""
+        """Return what a drain of this host alone would do, or None if it has no registered agent."""
         if not (host.has(Role.AGENT) and (agent := agent_of(host, self.agents))):
             return None
         moves = drain_plan.moves(agent, self.agents, self.workloads, {}, waits_for_room=False)
         return Moves(agent, moves, self.others.get(agent.id, ()), self.runs.get(agent.hostname, ()))
 
     def can_spare(self, plans: Sequence[Moves]) -> bool:
-        """Whether draining these agents together kills only what the plan of each announces, and of each app no more
-        than a tenth of the instances, or than one agent has."""
+        """Whether the apps can bear a drain of all these agents together. `plans` has the drain of each agent alone.
+
+        The joint drain must not kill more tasks of an app than the separate plans announce in total. Nor may it kill
+        more than a tenth of the app's instances, unless the drain of a single agent kills as many.
+        """
         if len(plans) < 2:
             return True
         first, *rest = (plan.agent for plan in plans)
@@ -47,12 +56,14 @@ class Occupancy:
 
 
 def largest(hosts: Sequence[Host], parallel: int) -> int:
-    """The size of a full batch: a tenth of the cluster's agents, as when services restart."""
+    """Return the size of a full batch: a tenth of the agents, as when services restart, but at most `parallel`."""
     return max(1, min(parallel, -(-sum(not is_server(host) for host in hosts) // BATCHES)))
 
 
 def next_batch(pending: Sequence[Turn], size: int, occupancy: Occupancy) -> list[Turn]:
-    """The first of the pending turns and those that can join it, with the moves that they need now."""
+    """Return the first pending turn and those that can join it, at most `size`, each with a fresh plan for its
+    drain.
+    """
     batch: list[Turn] = []
     for planned in pending:
         turn = replace(planned, moves=occupancy.moves(planned.host))
@@ -60,17 +71,24 @@ def next_batch(pending: Sequence[Turn], size: int, occupancy: Occupancy) -> list
             batch.append(turn)
         if len(batch) == size or _goes_alone(batch[0]):
             break
+
+    # Halve the batch until the apps can spare it.
     while not occupancy.can_spare([turn.moves for turn in batch if turn.moves]):
         del batch[(len(batch) + 1) // 2 :]
     return batch
 
 
 def _goes_alone(turn: Turn) -> bool:
-    """Every role but the agent's has few hosts, such as the ingress. A deployment may still need its agent."""
+    """Whether the host must have a batch to itself.
+
+    That is so for a host with any role besides the agent, such as the ingress, because few hosts have those roles. It
+    is also so if its drain has to wait, since a deployment may still need the agent.
+    """
     return is_server(turn.host) or bool(turn.moves and any(move.waits for move in turn.moves.moves))
 
 
 def _may_join(turn: Turn, batch: Sequence[Turn]) -> bool:
+    """Whether the turn may join the batch. Its first turn sets whether Docker restarts and whether it is resumed."""
     first = batch[0].needs
     return (
         not _goes_alone(turn)
@@ -81,5 +99,8 @@ def _may_join(turn: Turn, batch: Sequence[Turn]) -> bool:
 
 
 def _may_hold_data(turn: Turn) -> bool:
-    """Two such hosts may have replicas of one database, even in different apps."""
+    """Whether the host may store an app's data: it has a pinned instance or other frameworks, or that is unknown.
+
+    Two such hosts never share a batch, because they may have replicas of one database, even in different apps.
+    """
     return turn.moves is None or bool(turn.down or turn.moves.others)

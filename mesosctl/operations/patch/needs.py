@@ -1,4 +1,8 @@
-"""Asks hosts which updates they lack, and whether they need a reboot."""
+"""Asks hosts which OS updates they lack and whether they need a reboot, for `mesosctl patch` and `reboot`.
+
+The script `needs.sh` finds that out on each host. It also reports two marker files, by which an interrupted run can be
+continued.
+"""
 
 from __future__ import annotations
 
@@ -20,10 +24,14 @@ from mesosctl.tasks.common.proxy_url import environment
 from mesosctl.templates.filters import sh
 
 REQUESTED = "/run/mesosctl-reboot-requested"
-"""Exists from the start of `mesosctl reboot` until the host has rebooted, which empties /run."""
+"""A file that exists from the start of `mesosctl reboot` until the host has rebooted, which empties /run."""
 DRAINED = f"{STATE_DIR}/drained-for-patching"
-"""Names the operation that keeps the agent drained. An agent that its operator has drained stays drained."""
+"""A file that holds `patch` or `reboot` while that operation keeps the agent drained.
+
+An agent that its operator has drained has no such file, and so stays drained afterwards.
+"""
 ON_REQUEST = "requested"
+"""The reason for a reboot that the operator has asked for."""
 
 _ENGINE = re.compile(r"(docker|moby|containerd)([.-].*)?|runc")
 """Packages whose update restarts the Docker engine, and with it the containers."""
@@ -31,13 +39,16 @@ _ENGINE = re.compile(r"(docker|moby|containerd)([.-].*)?|runc")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Needs:
+    """What has to be done on one host."""
+
     updates: tuple[str, ...] = ()
-    """Names of packages."""
+    """The names of the packages that have updates."""
     unread: str = ""
-    """Why the list of updates may be incomplete."""
+    """Why the list of updates may be incomplete, or "" if it is complete."""
     reboot: str = ""
-    """Why the host needs a reboot as it is now."""
+    """Why the host needs a reboot as it is now, or "" if it needs none."""
     is_requested: bool = False
+    """Whether mesosctl has requested a reboot that has not happened yet."""
     drained_by: str = ""
     """`patch` or `reboot`, if one of them has drained the agent and not yet returned it to service."""
 
@@ -51,14 +62,20 @@ class Needs:
 
 
 def updates(cluster: Cluster, host: Host, facts: Facts) -> Updates:
-    """All updates but those of Mesos and ZooKeeper, which `mesosctl upgrade` installs with a way back."""
+    """Return the resource that installs all OS updates except those of Mesos and ZooKeeper.
+
+    Those are left to `mesosctl upgrade`, which can roll them back.
+    """
     services = package_versions.services_of(cluster, host, facts, software=package_versions.CLUSTER_SOFTWARE)
     held = tuple(package_versions.named(word, facts.package_manager)[0] for word in services)
     return Updates(manager=facts.package_manager, held=held, proxy=environment(cluster))
 
 
 def gather(run: Run, facts: Mapping[str, Facts], *, with_updates: bool) -> dict[str, Needs]:
-    """Changes nothing, not even the hosts' package lists."""
+    """Ask the hosts of the run what they need, and return the answers by host name.
+
+    Updates are listed only with `with_updates`. Nothing is changed, not even the hosts' package lists.
+    """
 
     def program(host: Host) -> str:
         # A reboot alone asks no package manager, and so needs no proxy.
@@ -72,6 +89,7 @@ def gather(run: Run, facts: Mapping[str, Facts], *, with_updates: bool) -> dict[
 
 
 def read(answer: PrintedValues) -> Needs:
+    """Parse the output of `needs.sh`."""
     outdated = answer.first("outdated").split()
     reasons = (
         answer.first("requested") and ON_REQUEST,

@@ -1,4 +1,9 @@
-"""The operation behind `patch` and `reboot`."""
+"""The operation behind `mesosctl patch` and `mesosctl reboot`.
+
+Each host takes a "turn": it gets its OS updates and, where needed, is drained and rebooted. The first host goes alone,
+as a canary. After it, servers go one at a time, and agents in batches. All servers must work before each batch begins,
+and the first failure stops the operation.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +29,9 @@ from mesosctl.tasks.status import HostStatus
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PatchPlan(Plan):
     turns: Sequence[Turn]
+    """The hosts that have something to do, in the planned order."""
     is_resumed: bool
+    """Whether this continues an interrupted run."""
     batch_size: int
     """How many agents may take their turns together."""
 
@@ -36,7 +43,11 @@ class Patched(Outcome):
 
 @dataclass
 class Patch(Operation[PatchPlan, Patched]):
-    """With `with_updates` hosts are rebooted where they need it, otherwise all of them."""
+    """Updates and reboots the selected hosts.
+
+    With `with_updates` (`patch`), it installs updates and reboots the hosts that need it. Without (`reboot`), it
+    reboots all of them.
+    """
 
     with_updates: bool
     timeout: float = TIMEOUT
@@ -45,6 +56,7 @@ class Patch(Operation[PatchPlan, Patched]):
         self.action = "patch" if self.with_updates else "reboot"
 
     def plan(self, context: ClusterReader) -> PatchPlan:
+        """Ask the hosts what they need, refuse what is unsafe, and put the hosts in order."""
         by_host = self._gather_needs(context)
         is_resumed = any(need.is_requested or need.drained_by == self.action for need in by_host.values())
         if not self.with_updates:
@@ -65,13 +77,19 @@ class Patch(Operation[PatchPlan, Patched]):
         return PatchPlan(pending=bool(turns), question=question, turns=turns, is_resumed=is_resumed, batch_size=size)
 
     def impact(self, plan: PatchPlan, context: ClusterReader) -> Impact:
-        """Apps return with their host, unless its agent was drained before and stays so."""
+        """List only the apps that lose tasks on an agent that was drained before, and so stays drained.
+
+        All other apps must work again when their host returns.
+        """
         planned = (turn.moves for turn in plan.turns if turn.moves and turn.moves.agent.deactivated)
         return Impact(interrupted={app for moves in planned for app in moves.killed})
 
     def apply(self, plan: PatchPlan, context: ClusterWriter) -> Patched:
+        """Take the hosts through their turns, batch by batch."""
+        # Mark all hosts first, so that a resumed run knows which of them still have to reboot.
         if not self.with_updates and not plan.is_resumed:
             turn.quietly(context.on(*(planned.host for planned in plan.turns)), turn.REQUEST)
+
         rebooted: list[str] = []
         for batch, done in self._batches(plan, context):
             names = host_list([host.name for host in batch.hosts], 80)
@@ -91,14 +109,20 @@ class Patch(Operation[PatchPlan, Patched]):
         refuse((refusal for planned in turns for refusal in planned.refusals()), context.accepted, command=self.action)
 
     def _batches(self, plan: PatchPlan, context: ClusterWriter) -> Iterator[tuple[turn.Batch, int]]:
-        """Each batch, and how many hosts came before it. It is chosen only once all servers work again."""
+        """Yield each batch, with the number of hosts that came before it.
+
+        A batch is chosen only when the previous one is done and all servers work again.
+        """
         pending = list(plan.turns)
         while pending:
             current = turn.wait_until_working(context, _servers(context), self.timeout)
             done = len(plan.turns) - len(pending)
-            if done:  # leaders may have changed
+            # The leaders may have changed, so order the remaining hosts again.
+            if done:
                 pending = planning.remaining(pending, {host.host: host for host in current.hosts})
-            occupancy = _occupancy(context, [waiting.host for waiting in pending])  # earlier turns have moved tasks
+
+            # Earlier turns have moved tasks.
+            occupancy = _occupancy(context, [waiting.host for waiting in pending])
             size = plan.batch_size if done else 1  # the first host is the canary
             batch = turn.Batch(context, batches.next_batch(pending, size, occupancy), self.timeout)
             chosen = {host.name for host in batch.hosts}
@@ -106,7 +130,7 @@ class Patch(Operation[PatchPlan, Patched]):
             yield batch, done
 
     def _take(self, batch: turn.Batch, context: ClusterWriter) -> list[str]:
-        """Returns the names of the hosts that were rebooted."""
+        """Lock and check the batch's hosts, take them through their turns, and return the names of those rebooted."""
         servers = _servers(context)
         # Other runs must find the servers locked, however long this one takes.
         context.lock_hosts([*batch.hosts, *(host for host in servers if host in context.limit.hosts)])
@@ -115,7 +139,7 @@ class Patch(Operation[PatchPlan, Patched]):
 
 
 def _places(done: int, count: int) -> str:
-    """`4` or `4 to 6`: the places of the next hosts in the order."""
+    """Return the positions of the next hosts in the order, such as `4` or `4 to 6`."""
     return f"{done + 1} to {done + count}" if count > 1 else str(done + 1)
 
 
@@ -136,12 +160,12 @@ def _servers(context: ClusterReader) -> list[Host]:
 
 
 def _for_reboot(current: needs.Needs, is_resumed: bool) -> needs.Needs:
-    """What `reboot` has to do on a host. A resumed run skips the hosts that it has already rebooted."""
+    """Return a host's needs as `reboot` sees them: it must reboot, unless the interrupted run has rebooted it."""
     return replace(current, reboot=needs.ON_REQUEST if current.is_requested or not is_resumed else "")
 
 
 def _occupancy(context: ClusterReader, hosts: Sequence[Host]) -> Occupancy:
-    """Empty if none of these hosts has an agent."""
+    """Ask the master and Marathon what runs on which agent. The result is empty if none of `hosts` is an agent."""
     if not any(host.has(Role.AGENT) for host in hosts):
         return Occupancy()
     with context.apis() as apis:

@@ -1,4 +1,8 @@
-"""The order in which hosts are patched, and what their apps will notice."""
+"""Decides in what order `patch` and `reboot` handle the hosts, and what their apps will notice.
+
+A host's "turn" consists of its OS updates and its reboot, for which its agent is drained. Here, a "server" is a host
+with any role besides the agent.
+"""
 
 from __future__ import annotations
 
@@ -23,10 +27,14 @@ class Turn:
 
     @property
     def down(self) -> list[str]:
-        """The apps and pods that have an instance which can only run here."""
+        """The apps and pods that will be down in part during the reboot, because an instance can only run here."""
         return [move.app for move in self.moves.moves if move.killed and move.is_pinned] if self.moves else []
 
     def refusals(self) -> Iterator[Problem]:
+        """Yield the problems that stop this turn unless the operator accepts them.
+
+        There are two: the host's updates cannot be listed, or some of its tasks would fit on no other agent.
+        """
         if self.needs.unread:
             yield Problem(
                 id="updates-unknown",
@@ -35,6 +43,7 @@ class Turn:
                 fix="repair its package sources or the proxy; `mesosctl check` tests both",
                 may_be_accepted=True,
             )
+
         homeless = [move for move in self.moves.moves if move.killed and not move.is_pinned] if self.moves else []
         if homeless:
             yield Problem(
@@ -53,9 +62,10 @@ def is_server(host: Host) -> bool:
 
 
 def in_order(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> list[Turn]:
-    """A host whose turn was interrupted, or else the canary; then the rest as `remaining` orders it.
+    """Return the turns in their planned order.
 
-    The canary is the host whose loss would hurt least, among those that get updates.
+    First comes a host whose turn was interrupted, or else the canary: the host whose loss would hurt least, among those
+    that get updates. The rest follow as `order_remaining_turns` sorts them.
     """
 
     def risk(turn: Turn) -> tuple[bool, bool, int, bool, bool]:
@@ -67,7 +77,10 @@ def in_order(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> list[
 
 
 def remaining(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> list[Turn]:
-    """Interrupted turns; servers, with the leaders last so that leadership moves as rarely as possible; then agents."""
+    """Sort the turns: interrupted ones first, then servers, then agents.
+
+    Leaders are the last of the servers, so that the leadership moves as rarely as possible.
+    """
 
     def rank(turn: Turn) -> tuple[bool, bool, int]:
         return not turn.needs.drained_by, not is_server(turn.host), _leaderships(statuses.get(turn.host.name))
@@ -76,5 +89,6 @@ def remaining(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> list
 
 
 def _leaderships(status: HostStatus | None) -> int:
+    """Return how many of the host's services are the leader of their kind."""
     standings = status.standings.values() if status else ()
     return sum(standing.state.leads for standing in standings)

@@ -1,4 +1,9 @@
-"""Takes hosts through their turn: updates, and where one is needed, a reboot with the agent drained."""
+"""Updates and reboots one batch of hosts, for `mesosctl patch` and `mesosctl reboot`.
+
+A host's "turn" consists of its OS updates and, where one is needed, a reboot. Its agent is drained for the reboot,
+which means that its tasks move to other agents. A turn ends when the host's services and apps work again. Marker files
+on the hosts (see `needs.py`) let a later run continue after an interruption.
+"""
 
 from __future__ import annotations
 
@@ -25,8 +30,10 @@ from mesosctl.support.text import host_list
 
 POLL = 1.0
 STOPPED = "the remaining hosts were not changed. Fix this, then run the same command again"
+"""The advice that is printed after a failure."""
 
 REQUEST = Command(name="reboot request", check=f"[ -e {needs.REQUESTED} ]", apply=f": >{needs.REQUESTED}")
+"""Marks a host as one that still has to reboot."""
 _UPDATES = Step(tasks.Stage("updates", "OS updates", ()), lambda *given: [needs.updates(*given)])
 _FORGET_DRAIN = Command(name="end of the drain", check=f"[ ! -e {needs.DRAINED} ]", apply=f"rm {needs.DRAINED}")
 
@@ -41,7 +48,7 @@ def quietly(context: ClusterWriter, command: Command) -> None:
 
 
 def wait_until_working(context: ClusterReader, hosts: Sequence[Host], timeout: float) -> status.ClusterStatus:
-    """Return once every service of these hosts does its work. Raises MesosctlError."""
+    """Wait until every service of these hosts works, and return their status. Raises MesosctlError on timeout."""
     broken: list[str] = []
 
     def status_if_working() -> status.ClusterStatus | None:
@@ -70,15 +77,22 @@ class Batch:
         return [turn.host for turn in self.turns]
 
     def take(self, servers: Sequence[Host]) -> list[str]:
-        """Returns the names of the hosts that were rebooted. Raises MesosctlError."""
+        """Update, drain and reboot the hosts as needed, and return the names of those that were rebooted.
+
+        It returns when these hosts, the `servers` and the affected apps work again. Raises MesosctlError otherwise.
+        """
         current = {turn.host.name: turn.needs for turn in self.turns}
         ready_before = self._ready_instances()
+
+        # An update of Docker restarts the containers, so in that case the tasks move away first.
         is_drained = any(need.restarts_containers for need in current.values())
         if is_drained:
             self._drain(self.turns)
         if outdated := [host for host in self.hosts if current[host.name].updates]:
             raise_if_failed(self.context.on(*outdated).apply_steps([_UPDATES]), STOPPED)
             current |= self._needs(outdated)
+
+        # The updates may have made a reboot necessary.
         rebooting = [turn for turn in self.turns if current[turn.host.name].reboot]
         if not is_drained:
             self._drain(rebooting)
@@ -86,6 +100,8 @@ class Batch:
             self.context.events.say(f"{turn.host.name}: rebooting ({current[turn.host.name].reboot})")
         if rebooting:
             self._reboot([turn.host for turn in rebooting])
+
+        # Put the agents back in service only when everything works.
         must_work = {host.name: host for host in (*self.hosts, *servers)}
         wait_until_working(self.context, list(must_work.values()), self.timeout)
         current = self._needs(self.hosts)
@@ -95,7 +111,10 @@ class Batch:
         return [turn.host.name for turn in rebooting]
 
     def _needs(self, hosts: Sequence[Host], *, of_all: bool = True) -> dict[str, needs.Needs]:
-        """Unless the answers `of_all` are needed, hosts that cannot be reached are left out."""
+        """Ask the hosts whether they need a reboot or are drained, and return the answers by host name.
+
+        A host that cannot be reached raises MesosctlError, or is left out if `of_all` is false.
+        """
         with self.context.on(*hosts).open_run() as run:
             answers = needs.gather(run, self.context.facts, with_updates=False)
         if of_all:
@@ -103,17 +122,25 @@ class Batch:
         return answers
 
     def _drain(self, turns: Sequence[Turn]) -> None:
-        """One agent at a time, because two drains cannot scale the same app. Tasks that cannot move go last."""
+        """Move the tasks of these hosts to other agents.
+
+        The agents are drained one at a time, because two drains cannot scale the same app. Agents with tasks that
+        cannot move are drained last.
+        """
         plans = sorted(((turn.host, turn.moves) for turn in turns if turn.moves), key=lambda pair: bool(pair[1].killed))
         if not plans:
             return
+
+        # Mark the agents that are in service now. Only those are put back in service afterwards.
         with self.context.apis() as apis:
             agents = apis.master().agents()
         if in_service := [host for host, _ in plans if (agent := agent_of(host, agents)) and not agent.deactivated]:
             write = f"mkdir -p {STATE_DIR} && echo {self.context.action} >{needs.DRAINED}"
             record = Command(name="record of the drain", check=f"[ -s {needs.DRAINED} ]", apply=write)
             quietly(self.context.on(*in_service), record)
-        for host, _ in plans[1:]:  # so that no task moves within the batch
+
+        # Deactivate the other agents first, so that no task moves within the batch.
+        for host, _ in plans[1:]:
             with drain.draining(self.context, host) as draining:
                 draining.deactivate()
             self.context.record_change("agent deactivated", host.name)
@@ -121,6 +148,7 @@ class Batch:
             drain.move_tasks(self.context, host, moves, self.timeout, waits_for_room=False)
 
     def _undrain(self, hosts: Sequence[Host]) -> None:
+        """Put the agents back in service, and delete the marker files of their drain."""
         for host in hosts:
             with drain.draining(self.context, host) as draining:
                 draining.undo()
@@ -128,9 +156,12 @@ class Batch:
         quietly(self.context.on(*hosts), _FORGET_DRAIN)
 
     def _reboot(self, hosts: Sequence[Host]) -> None:
-        # The request's file disappears with the reboot. Its content tells this attempt from one that came to nothing.
+        """Reboot the hosts, and wait until they answer again. Raises MesosctlError on timeout."""
+        # The marker file disappears with the reboot. Its content distinguishes this attempt from an earlier one that
+        # did not reboot the host.
         attempt = secrets.token_hex(4)
-        # The delay lets our program end first. A unit of its own outlives our session.
+        # The delay lets our program finish first. A systemd unit of its own keeps the command alive after our SSH
+        # session has closed.
         later = "sh -c 'sleep 2; exec reboot'"
         start = (
             f"if [ -d /run/systemd/system ]; then systemd-run -q {later}; else setsid -f {later} >/dev/null 2>&1; fi"
@@ -138,6 +169,7 @@ class Batch:
         check = f"grep -qsx {attempt} {needs.REQUESTED}"
         command = Command(name="reboot", check=check, apply=f"echo {attempt} >{needs.REQUESTED} && {start}")
         quietly(self.context.on(*hosts), command)
+
         if lock := self.context.lock:
             lock.held.difference_update(host.name for host in hosts)
         away = list(hosts)
@@ -154,17 +186,23 @@ class Batch:
         )
 
     def _ready_instances(self) -> dict[str, int]:
-        """By app and pod, how many of the instances that it asks for are ready."""
+        """Return the number of ready instances of each app and pod, up to the number that it asks for."""
         return {id: min(app.wanted, app.ready_count) for id, app in self._workloads().items()}
 
     def _workloads(self) -> dict[str, AppState]:
+        """Return Marathon's apps and pods by id. There are none if the batch has no agent or the cluster no
+        Marathon.
+        """
         if not (any(turn.moves for turn in self.turns) and self.context.cluster.with_role(Role.MARATHON)):
             return {}
         with self.context.apis() as apis:
             return workloads.read(apis.marathon)
 
     def _wait_for_apps(self, before: dict[str, int]) -> None:
-        """The next host may have the only other replica of a database that this one is still starting."""
+        """Wait until the apps of these hosts have as many ready instances as `before`.
+
+        The next host may have the only other replica of a database that is still starting here.
+        """
         behind = sorted({move.app for turn in self.turns if turn.moves for move in turn.moves.moves})
 
         def have_recovered() -> bool:
@@ -183,6 +221,7 @@ class Batch:
         )
 
     def _until(self, holds: Callable[[], bool], what: Callable[[], str], advice: str) -> None:
+        """Poll until `holds()` is true. On timeout, raise MesosctlError with the message from `what()`."""
         # Requests fail while the host is down, or a leader is being elected.
         if not wait_until(holds, timeout=self.timeout, interval=POLL, ignoring=(MesosctlError,)):
             raise MesosctlError(what(), fix=f"{advice}; {STOPPED}")
