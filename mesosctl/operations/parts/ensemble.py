@@ -115,7 +115,7 @@ class _Servers:
 
         Servers that have failed earlier in the run are skipped. Returns False if none is left, or if one fails now.
         """
-        here = {name: cluster.host(name) for name in names if self._run.is_alive(name)}
+        live_hosts = {name: cluster.host(name) for name in names if self._run.is_alive(name)}
         facts = self._run.facts
         self._stage(
             cluster,
@@ -124,18 +124,18 @@ class _Servers:
                     *configuration.resources(cluster, host, facts[name]),
                     *service.resources(cluster, host, facts[name]),
                 ]
-                for name, host in here.items()
+                for name, host in live_hosts.items()
             },
         )
 
         # Check membership only once all servers have the new list. The first of two servers has no quorum without the
         # second, and a new server has no vote until the others know it.
         if len(names) == len(_members(cluster)):
-            self._stage(cluster, {name: [_takes_part(cluster)] for name in here})
+            self._stage(cluster, {name: [_takes_part(cluster)] for name in live_hosts})
 
         # Restarts may have moved the leadership, and the next step decides by these facts.
-        self._look_again(cluster, here)
-        return bool(here) and all(map(self._run.is_alive, here))
+        self._look_again(cluster, live_hosts)
+        return bool(live_hosts) and all(map(self._run.is_alive, live_hosts))
 
     def _stage(self, cluster: Cluster, resources: Mapping[str, Sequence[Resource]]) -> None:
         """Apply these resources, given by host name, restarting the servers in an order that keeps the quorum."""

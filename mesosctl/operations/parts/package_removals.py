@@ -33,8 +33,8 @@ def with_packages(cluster: Cluster, host: Host, facts: Facts, execute: Execute, 
     `execute` runs a program on the host. Raises TransportError.
     """
     packages = (item for item in tasks.resources_of(stage, cluster, host, facts) if isinstance(item, Packages))
-    in_doubt = [item for item in packages if not facts.installed_packages.issuperset(item.names)]
-    return replace(facts, packages=foresee(host, in_doubt, execute))
+    not_installed = [item for item in packages if not facts.installed_packages.issuperset(item.names)]
+    return replace(facts, packages=foresee(host, not_installed, execute))
 
 
 def announce(run: Run) -> None:

@@ -38,8 +38,8 @@ def is_due(run: ApplyingRun, cluster: Cluster) -> bool:
     It does if Marathon has run with a principal that differs from the inventory's, or if the leading master still knows
     Marathon by such a principal.
     """
-    runs = any(MASTER.service in facts.running for facts in run.facts.values())
-    if runs and principal.former(cluster, run.facts) is not None:
+    is_master_running = any(MASTER.service in facts.running for facts in run.facts.values())
+    if is_master_running and principal.former(cluster, run.facts) is not None:
         return True
 
     results: list[Result] = []

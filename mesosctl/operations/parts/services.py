@@ -79,17 +79,17 @@ def restart_step(component: Component, request: str) -> Step:
     `request` identifies this restart. A host that an interrupted run has already restarted for it is skipped.
     """
     stage = tasks.stage(component.stage)
-    mark = sh(f"/run/mesosctl-restart-{component.service}")
+    marker_path = sh(f"/run/mesosctl-restart-{component.service}")
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         services = _installed_services(stage, cluster, host, facts)
-        asked = Command(
+        restart_trigger = Command(
             name=f"restart of {component.service}",
-            check=f'[ "$(cat {mark} 2>/dev/null)" = {sh(request)} ]',
-            apply=f"printf %s {sh(request)} >{mark}",
+            check=f'[ "$(cat {marker_path} 2>/dev/null)" = {sh(request)} ]',
+            apply=f"printf %s {sh(request)} >{marker_path}",
             notify=(component.service,),
         )
-        return [asked, *services] if services else []
+        return [restart_trigger, *services] if services else []
 
     return Step(stage, resources, Effect.START)
 

@@ -44,15 +44,15 @@ class Turn:
                 may_be_accepted=True,
             )
 
-        homeless = [move for move in self.moves.moves if move.killed and not move.is_pinned] if self.moves else []
-        if homeless:
+        without_room = [move for move in self.moves.moves if move.killed and not move.is_pinned] if self.moves else []
+        if without_room:
             yield Problem(
                 id="no-room",
                 hosts=(self.host.name,),
                 text="tasks would fit nowhere while it reboots: "
-                + "; ".join(f"{move.app} ({move.reason})" for move in homeless),
+                + "; ".join(f"{move.app} ({move.reason})" for move in without_room),
                 fix="add an agent or scale these apps down; or accept that those tasks are down until the host is back",
-                apps=tuple(move.app for move in homeless),
+                apps=tuple(move.app for move in without_room),
                 may_be_accepted=True,
             )
 

@@ -81,31 +81,31 @@ class Batch:
 
         It returns when these hosts, the `servers` and the affected apps work again. Raises MesosctlError otherwise.
         """
-        current = {turn.host.name: turn.needs for turn in self.turns}
+        needs_by_host = {turn.host.name: turn.needs for turn in self.turns}
         ready_before = self._ready_instances()
 
         # An update of Docker restarts the containers, so in that case the tasks move away first.
-        is_drained = any(need.restarts_containers for need in current.values())
+        is_drained = any(need.restarts_containers for need in needs_by_host.values())
         if is_drained:
             self._drain(self.turns)
-        if outdated := [host for host in self.hosts if current[host.name].updates]:
+        if outdated := [host for host in self.hosts if needs_by_host[host.name].updates]:
             raise_if_failed(self.context.on(*outdated).apply_steps([_UPDATES]), STOPPED)
-            current |= self._needs(outdated)
+            needs_by_host |= self._needs(outdated)
 
         # The updates may have made a reboot necessary.
-        rebooting = [turn for turn in self.turns if current[turn.host.name].reboot]
+        rebooting = [turn for turn in self.turns if needs_by_host[turn.host.name].reboot]
         if not is_drained:
             self._drain(rebooting)
         for turn in rebooting:
-            self.context.events.say(f"{turn.host.name}: rebooting ({current[turn.host.name].reboot})")
+            self.context.events.say(f"{turn.host.name}: rebooting ({needs_by_host[turn.host.name].reboot})")
         if rebooting:
             self._reboot([turn.host for turn in rebooting])
 
         # Put the agents back in service only when everything works.
         must_work = {host.name: host for host in (*self.hosts, *servers)}
         wait_until_working(self.context, list(must_work.values()), self.timeout)
-        current = self._needs(self.hosts)
-        if drained := [host for host in self.hosts if current[host.name].drained_by]:
+        needs_by_host = self._needs(self.hosts)
+        if drained := [host for host in self.hosts if needs_by_host[host.name].drained_by]:
             self._undrain(drained)
         self._wait_for_apps(ready_before)
         return [turn.host.name for turn in rebooting]
@@ -203,19 +203,19 @@ class Batch:
 
         The next host may have the only other replica of a database that is still starting here.
         """
-        behind = sorted({move.app for turn in self.turns if turn.moves for move in turn.moves.moves})
+        lagging = sorted({move.app for turn in self.turns if turn.moves for move in turn.moves.moves})
 
         def have_recovered() -> bool:
             now = self._workloads()
-            behind[:] = [
-                id for id in behind if id in now and now[id].ready_count < min(before.get(id, 0), now[id].wanted)
+            lagging[:] = [
+                id for id in lagging if id in now and now[id].ready_count < min(before.get(id, 0), now[id].wanted)
             ]
-            return not behind
+            return not lagging
 
         self._until(
             have_recovered,
             lambda: (
-                f"{', '.join(behind)} did not recover within {self.timeout:g} s of the return of {_names(self.hosts)}"
+                f"{', '.join(lagging)} did not recover within {self.timeout:g} s of the return of {_names(self.hosts)}"
             ),
             "`mesosctl app list` says why",
         )
