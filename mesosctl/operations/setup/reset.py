@@ -1,14 +1,15 @@
-"""`reset`: undoes everything that mesosctl changed on the hosts.
+"""Implements `mesosctl reset`, which undoes everything that mesosctl changed on the hosts.
 
-A workflow with `Mode(revert=True)` goes through its steps backwards: agents end their tasks, the services stop, their
-data is deleted if that was requested, and the components are undone, the operator's way to log in last. Finally
-mesosctl's own notes on the host are deleted, once they are empty.
+A reset lists its steps in the order of a bootstrap, and then reverts them from last to first. The agents stop their
+tasks, the services stop, their data is deleted if `--data` was given, and the components are uninstalled. The
+operator's SSH key is removed late. Finally mesosctl's own *notes* on the host, which list what it has changed there,
+are deleted once they are empty.
 
-Data that stay keep what opens them: the masters' copy of the passwords, and the key of the apps' secrets. So any
-control machine can install the cluster again.
+If the data stays, so do the secrets that are needed to use it: the masters' copy of the passwords, and the key of the
+apps' secrets. Any control machine can then install the cluster again.
 
-The components undo what the inventory declares now. What a host still has from former roles and settings is known from
-the notes on it: see `_earlier`.
+The components undo only what the inventory declares now. What remains from a host's former roles and settings is found
+through its notes: see `_list_leftovers`.
 """
 
 from __future__ import annotations
@@ -58,13 +59,15 @@ KEY_KEPT = "the operator's key was kept, because mesosctl could not log in with 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResetPlan(Plan):
     keep_access: frozenset[str]
-    """The hosts where the operator's key stays."""
+    """The hosts that keep the operator's SSH key, because there is no other way to log in to them."""
     holdings: Sequence[Holdings] = ()
-    """The tasks that will end, and the volumes."""
+    """The tasks that will be stopped and the volumes, for each agent."""
 
 
 @dataclass(kw_only=True)
 class Reset(Operation[ResetPlan, Outcome]):
+    """The operation that uninstalls the cluster from the selected hosts. With `data`, it also deletes the data."""
+
     data: bool
     action = "reset"
     works_without_vault = True
@@ -72,8 +75,10 @@ class Reset(Operation[ResetPlan, Outcome]):
     def plan(self, context: ClusterReader) -> ResetPlan:
         refuse(context.cluster, context.limit)
         kept = locked_out(context)
+
         also = ", and delete the data" if self.data else ""
         question = f"To undo all this{also}, type the name of the cluster"
+
         keep_secrets = not self.data and _leaves_state_behind(context)
         undone = steps(context.limit, data=self.data, keep_access=kept, keep_secrets=keep_secrets)
         plan = plan_steps(context, undone, question, revert=True)
@@ -91,6 +96,7 @@ class Reset(Operation[ResetPlan, Outcome]):
         return plan
 
     def impact(self, plan: ResetPlan, context: ClusterReader) -> Impact:
+        """Return which hosts leave and which apps are interrupted. Apps are watched only if agents alone are reset."""
         hosts = context.limit.hosts
         if context.limit.stages is not None or any(host.is_server for host in hosts):
             return Impact(is_watched=False)
@@ -106,12 +112,17 @@ class Reset(Operation[ResetPlan, Outcome]):
 
 
 def _orphaned_tasks(context: ClusterReader) -> list[Problem]:
-    """The data of all ZooKeeper servers are the whole cluster's, also that of the hosts which --limit leaves out."""
+    """Return a refusal if deleting the data would orphan tasks or volumes on agents that `--limit` leaves out.
+
+    That happens if all ZooKeeper servers are selected, because their data describes the whole cluster, including those
+    agents.
+    """
     cluster, selected = context.cluster, {host.name for host in context.limit.hosts}
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     agents = [host for host in cluster.with_role(Role.AGENT) if host.name not in selected]
     if not (servers and agents and selected.issuperset(servers)):
         return []
+
     with context.on(*agents).open_run() as run:
         run.gather()
     in_use = [
@@ -121,13 +132,17 @@ def _orphaned_tasks(context: ClusterReader) -> list[Problem]:
     ]
     if not in_use:
         return []
+
     what = f"this would delete all apps, although their tasks or volumes on {host_list(in_use, 60)} would stay"
     fix = "reset the whole cluster, or move the server to another host: mesosctl replace HOST NEW=ADDRESS"
     return [Problem("last-server", tuple(servers), what, fix, may_be_accepted=True)]
 
 
 def _leaves_state_behind(context: ClusterReader) -> bool:
-    """Whether a whole ensemble with data is reset. A server that leaves a living cluster must not keep its secrets."""
+    """Return whether the reset covers a whole ZooKeeper ensemble that has data.
+
+    Only then are the secrets kept with the data. A server that leaves a cluster which lives on must not keep them.
+    """
     cluster = context.cluster
     servers = cluster.with_role(Role.ZOOKEEPER)
     if any(host not in context.limit.hosts for host in servers):
@@ -139,21 +154,27 @@ def _leaves_state_behind(context: ClusterReader) -> bool:
 
 
 def _note_kept_keys(report: Report, hosts: frozenset[str]) -> None:
+    """Add a note to the report for each of these hosts that has not failed, saying that the operator's key was kept."""
     for name in hosts - report.failures.keys():
         report.hosts[name].notes.append(KEY_KEPT)
 
 
 def steps(limit: Limit, *, data: bool, keep_access: frozenset[str], keep_secrets: bool = False) -> list[Step]:
-    """The steps of a reset, in the order of a bootstrap.
+    """Return the steps of a reset in the order of a bootstrap. The caller reverts them from last to first.
 
-    `keep_access` names the hosts where the operator's key stays, because there is no other way in. `keep_secrets`
-    spares what opens the data. Raises UsageError for data of hosts whose services may still run.
+    `data` adds the step that deletes data and logs. `keep_access` lists the hosts that keep the operator's key, because
+    there is no other way in. `keep_secrets` keeps the passwords and keys that belong to the data.
+
+    Raises UsageError if `data` is combined with a selection of stages, because services that use the data might keep
+    running.
     """
     if data and limit.stages is not None:
         raise UsageError("--data cannot be combined with stages", fix="leave the stages out of --limit")
+
     reverted = [_sparing(step, keep_access) for step in workflow.steps_for(limit)]
     if data:
         reverted.insert([step.stage.name for step in reverted].index("zookeeper"), Step(DATA, _data))
+
     if limit.stages is None:
         reverted.insert([step.stage.name for step in reverted].index("packages"), Step(EARLIER, _earlier))
         reverted = [
@@ -163,6 +184,7 @@ def steps(limit: Limit, *, data: bool, keep_access: frozenset[str], keep_secrets
             Step(FORMER, _former),
             Step(TASKS, _tasks),
         ]
+
     return list(map(_sparing_secrets, reverted)) if keep_secrets else reverted
 
 
@@ -180,17 +202,26 @@ def refuse(cluster: Cluster, limit: Limit) -> None:
 
 
 def _sparing(step: Step, keep_access: frozenset[str]) -> Step:
+    """Return a step with its SSH access adjusted for a reset.
+
+    Hosts in `keep_access` keep the operator's key. On the others, the access that mesosctl has granted to accounts is
+    removed too.
+    """
+
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
         declared = step.resources(cluster, host, facts)
         if host.name in keep_access:
             return [item for item in declared if not _way_in(item)]
-        # The first resource is undone last: the login's own block has to go together with the host's notes on it.
+        # The first resource is undone last. The block of keys for the account that we log in with has to be removed
+        # together with the host's notes about it.
         return [accounts.all_removed(cluster), *declared] if "ssh_keys" in step.stage.components else declared
 
     return Step(step.stage, resources)
 
 
 def _sparing_secrets(step: Step) -> Step:
+    """Return a step that leaves the key of the apps' secrets and the host's copy of the passwords in place."""
+
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
         spared = {item.id for item in secret_keys.resources(cluster, host, facts)}
         if facts.record.passwords:
@@ -205,20 +236,21 @@ def _way_in(resource: Resource) -> bool:
 
 
 class DataFolder(NamedTuple):
-    """A folder of data or logs."""
+    """The names of the entries that the cluster's services write into one folder of data or logs."""
 
     entries: tuple[str, ...] = ()
-    """What the services that have it in the inventory write."""
+    """The entries of all services that are declared or configured to use the folder."""
     in_use: tuple[str, ...] = ()
-    """What the services write that mesosctl has installed with it."""
+    """The entries of only those services that mesosctl has actually installed on the host."""
 
 
 def _data(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources whose reversal deletes the services' data and logs."""
     return [_emptied(path, folder) for path, folder in _folders(cluster, host, facts).items()]
 
 
 def _folders(cluster: Cluster, host: Host, facts: Facts) -> dict[str, DataFolder]:
-    """The folders of all components, in the present configuration and in the inventory."""
+    """Return the data and log folders of all components by path, from the inventory and the host's configuration."""
     folders: dict[str, DataFolder] = {}
 
     def add(paths: Sequence[str], entries: tuple[str, ...], *, is_in_use: bool) -> None:
@@ -237,8 +269,11 @@ def _folders(cluster: Cluster, host: Host, facts: Facts) -> dict[str, DataFolder
 
 
 def _emptied(path: str, folder: DataFolder) -> Command:
-    """What our services wrote into a folder; the folder itself belongs to its component. If it is not on record, that
-    is certain only for the services that use it."""
+    """Return a resource whose reversal deletes what our services wrote into a folder, but not the folder itself.
+
+    The folder is removed with its component. If the host's notes do not list it as ours, only the entries of installed
+    services are certain to be ours, and the others stay.
+    """
     quoted, entries, in_use = (shlex.quote(text) for text in (path, *map(entry_words, folder)))
     select = f"if is_ours {quoted}; then entries={entries}; else entries={in_use}; fi\n"
     return Command(
@@ -250,30 +285,39 @@ def _emptied(path: str, folder: DataFolder) -> Command:
 
 
 def _tasks(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources that are undone first, while all services still run. They stop the agent's tasks."""
     return [item for component in _installed(facts) for item in component.before_reset(facts)]
 
 
 def _installed(facts: Facts) -> list[Component]:
-    """The components that mesosctl has installed on a host, whatever its roles are now."""
+    """Return the components that mesosctl has installed on a host, whatever its roles are now."""
     return [component for component in COMPONENTS if component.service in facts.mesos.installed]
 
 
 def _former(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """The services of former roles. They stop before those of present roles, which they may need."""
+    """Return the services of roles that the host no longer has.
+
+    They are stopped before the services of its present roles, which they may depend on.
+    """
     gone = (component for component in _installed(facts) if not host.has(component.role))
     return [ServiceRemoved(name=component.service, manager=facts.init) for component in gone]
 
 
 def _earlier(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Packages, releases, folders and files from where the inventory had the components before."""
+    """Return the packages, releases, folders and files that earlier roles and settings may have left on a host.
+
+    Whatever the ordinary stages `packages` and `configure` undo is left out.
+    """
     present = [
         item
         for name in ("packages", "configure")
         for item in tasks.resources_of(tasks.stage(name), cluster, host, facts)
     ]
+
     named = {name for item in present if isinstance(item, Packages) for name in item.names}
     packages = tuple(name for name in facts.mesos.packages if name not in named and name not in KEPT)
     resources: list[Resource] = [Packages(names=packages, manager=facts.package_manager)] if packages else []
+
     resources.append(ServiceRemoved(name="docker", manager=facts.init))
     resources += selinux.leftovers(cluster, host, facts)
     resources += [
@@ -281,20 +325,26 @@ def _earlier(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     ]
     for component in COMPONENTS:
         resources += component.leftovers(cluster, host, facts)
+
     known = {item.id for item in present if not isinstance(item, Command) or item.revert}
     return list({item.id: item for item in resources if item.id not in known}.values())
 
 
 def _releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the resources that are undone after all components, once nothing needs them."""
     return [item for component in COMPONENTS for item in component.after_reset()]
 
 
 def _notes(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return mesosctl's own files on a host: its folder of notes, the host's identity and the cluster's record."""
     return [_folder_of_notes(), identity.removed(), *map(revision.removed_file, revision.NAMES)]
 
 
 def _folder_of_notes() -> Resource:
-    """It is deleted once everything is undone. Users are never removed, so notes on them do not count."""
+    """Return a resource whose reversal deletes the folder of notes, provided that everything in them is undone.
+
+    Users are never removed, so notes about them do not count.
+    """
     return Command(
         name=f"folder {STATE_DIR}",
         check=f"[ -d {STATE_DIR} ] && ! grep -qsv '^user ' {STATE_DIR}/manifest",

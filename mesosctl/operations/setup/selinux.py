@@ -1,4 +1,4 @@
-"""`mesosctl selinux set`: the SELinux component alone."""
+"""Implements `mesosctl selinux set`, which changes the hosts' SELinux mode without running the rest of a bootstrap."""
 
 from __future__ import annotations
 
@@ -11,11 +11,14 @@ from mesosctl.tasks import Stage, selinux
 
 
 def set_selinux(mode: SelinuxMode) -> StepsOperation:
-    """The operation that gives the hosts `mode`, which the context's cluster must declare."""
+    """Return the operation that puts the hosts into `mode`.
+
+    The mode is really taken from the cluster, so run the operation with the result of `with_selinux_mode`.
+    """
     step = Step(Stage("selinux", "SELinux", ("selinux",)), selinux.resources)
     return StepsOperation(action="selinux set", steps=[step], question=f"Set SELinux to {mode}?")
 
 
 def declaring(cluster: Cluster, mode: SelinuxMode) -> Cluster:
-    """The cluster as if its inventory set this mode."""
+    """Return the cluster as if its inventory set this mode."""
     return replace(cluster, selinux=mode, origins=replace(cluster.origins, omits_selinux=False))

@@ -1,4 +1,4 @@
-"""`start-cluster`."""
+"""Implements `mesosctl start-cluster`, which starts the services that `bootstrap` has installed on the hosts."""
 
 from __future__ import annotations
 
@@ -18,12 +18,17 @@ from mesosctl.tasks.safety_checks import authority
 
 
 class StartCluster(Operation[Plan, Outcome]):
-    """Starts what is installed. Hosts fail for the rest only at the end, so that it holds up no other service."""
+    """The operation that starts the installed services. It installs nothing.
+
+    A host that lacks a service is marked as failed only at the end, so that it does not hold up the other services.
+    """
 
     action = "start-cluster"
 
     def plan(self, context: ClusterReader) -> Plan:
-        # The services of these hosts would only be waited for in vain.
+        """Plan the steps that start the services, on all hosts but those with outdated secrets."""
+        # These hosts have secrets from before a rotation, as after a return to a snapshot. Their services would never
+        # become ready.
         reverted = authority.behind(context.cluster, context.facts)
         return plan_steps(context, [_without(step, reverted) for step in start_steps()], "")
 
@@ -32,6 +37,9 @@ class StartCluster(Operation[Plan, Outcome]):
             require_no_disaster(context)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
+        """Start the services. Then mark the hosts as failed that have outdated secrets, or lack one of their
+        services.
+        """
         report = context.apply_steps(plan.steps, release_locks=True)
         reverted = authority.behind(context.cluster, context.facts)
 
@@ -58,6 +66,8 @@ class StartCluster(Operation[Plan, Outcome]):
 
 
 def _without(step: Step, names: Collection[str]) -> Step:
+    """Return a step that does nothing on the hosts with these names."""
+
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
         return [] if host.name in names else step.resources(cluster, host, facts)
 

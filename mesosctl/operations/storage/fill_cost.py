@@ -1,8 +1,11 @@
-"""What filling volumes will cost the trash. `restore`, with or without `--app`, and `volume import` all go by this.
+"""Predicts which entries of the agents' trash will be deleted to make room when volumes are filled with new data.
 
-New data arrive next to the old ones. If that takes a disk beyond its headroom, the agent deletes entries of its trash,
-whichever app they belong to: the oldest first, and those that wait for their app last. Entries that are less
-than a day old go only if the disk gets full.
+The *trash* holds the data of deleted and overwritten volumes. `restore`, with or without `--app`, and `volume import`
+use this prediction in their plans.
+
+New data is written next to the old. If that leaves a disk with less than its headroom (the part that the agent keeps
+free), the agent deletes entries of its trash, whichever app they belong to. It deletes the oldest first, and last those
+that are claimed for an app's next volume. Entries that are less than a day old are deleted only if the disk gets full.
 """
 
 from __future__ import annotations
@@ -23,14 +26,14 @@ Disk = tuple[str, str]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fill:
-    """Data for one volume."""
+    """The data that is about to be written into one volume."""
 
     size: int
     """In bytes."""
     volume_id: str = ""
-    """Set if the volume exists."""
+    """The id of the volume, if it exists already."""
     hosts: Collection[str] = ()
-    """Otherwise: where Marathon may create it."""
+    """If the volume does not exist yet, the hosts on which Marathon may create it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,16 +42,19 @@ class EndangeredEntry:
 
     entry: StoredVolume
     depends_on_placement: bool
-    """It is safe unless new volumes are created on its disk."""
+    """Whether the entry is only at risk if a new volume happens to be created on its disk."""
 
     @property
     def way_out(self) -> str:
+        """Advice on how to save the entry, or to free its space."""
         id = self.entry.entry
         return f"`mesosctl volume export {id} FILE` saves it, and `mesosctl volume purge {id}` frees its space"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FillCost:
+    """The effects that filling some volumes may have on the agents' disks."""
+
     endangered: Sequence[EndangeredEntry] = ()
     replaced: Sequence[StoredVolume] = ()
     """The existing volumes that are filled."""
@@ -56,12 +62,16 @@ class FillCost:
     """The most bytes that each disk may get."""
 
     def incoming_bytes(self, volume: StoredVolume) -> int:
-        """All that may be filled in on the disk of a volume."""
+        """Return the most bytes that may be written to the disk that a volume is on."""
         return self.incoming.get(_disk(volume), 0)
 
 
 def estimate(fills: Iterable[Fill], holdings: Sequence[Holdings]) -> FillCost:
-    """`holdings` must be measured. A new volume counts against each disk that it may get, as nobody knows which."""
+    """Return which trash entries the fills endanger, which volumes they overwrite, and how much each disk may get.
+
+    `holdings` lists each agent's volumes and trash, and must include their measured sizes. A new volume counts against
+    every disk on which it may be created, because nobody knows yet which it will be.
+    """
     volumes = {volume.id: volume for agent in holdings for volume in agent.volumes}
     trash: dict[Disk, list[StoredVolume]] = defaultdict(list)
     for entry in (entry for agent in holdings for entry in agent.trash):
@@ -87,19 +97,20 @@ def estimate(fills: Iterable[Fill], holdings: Sequence[Holdings]) -> FillCost:
 
 
 def possible_hosts(cluster: Cluster, definition: Spec) -> list[str]:
-    """The agents that the constraints on the hostname leave for a new volume of an app or a pod."""
+    """Return the agents on which an app's or pod's `hostname` constraints allow a new volume."""
     names = {agent_hostname(cluster, host): host.name for host in cluster.with_role(Role.AGENT)}
     return [names[hostname] for hostname in allowed_hostnames(definition, names)]
 
 
 def _giving_way(entries: Sequence[StoredVolume], incoming_bytes: int) -> Iterator[StoredVolume]:
-    """The entries of one disk that go if it gets so many bytes, in that order."""
+    """Yield the trash entries of one disk that the agent would delete to take this many bytes, in its order."""
     if entries[0].trash_room is None or not incoming_bytes:
         return
 
     freed = 0
     for entry in sorted(entries, key=lambda entry: (bool(entry.claim), entry.since or 0.0)):
-        # With no room at all, the disk may be any amount beyond the limit: its agent does not say how far.
+        # If the room is 0, the disk may be over its limit by any amount, since the agent does not report how far. Then
+        # every entry is at risk.
         room = entry.room_until_deletion
         if not room or incoming_bytes >= room + freed:
             yield entry

@@ -1,6 +1,7 @@
-"""Keeps the data of volumes that cannot move on a host that leaves the cluster.
+"""Preserves the data of persistent volumes that cannot be moved off a host that leaves the cluster.
 
-Emptying the host deletes all volumes in the agent's work directory, so those to keep are renamed out of the way first.
+Removing a host resets it, which deletes all volumes in the agent's work directory. So the volumes to keep are first
+renamed into a folder that the reset does not touch.
 """
 
 from __future__ import annotations
@@ -17,7 +18,9 @@ from mesosctl.tasks import Stage
 
 STAGE = Stage("kept", "Volumes that cannot move", ())
 FOLDER = ".mesosctl-kept-volumes"
-"""In the work directory. With this prefix it is neither deleted by a reset nor refused if the host joins again."""
+"""The folder for kept volumes, in the agent's work directory. Because of its prefix, a reset does not delete it, and it
+is no reason to refuse the host if it joins again.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,13 +31,17 @@ class KeptVolume:
 
 
 def choose_kept(holdings: Sequence[Holdings], moved: Collection[str]) -> list[KeptVolume]:
-    """Return all live volumes whose ids are not among the `moved` ones, also those that Marathon does not know."""
+    """Return each existing volume whose id is not in `moved`, with the path where its data will stay.
+
+    Volumes that Marathon does not know are included.
+    """
     kept = []
     for agent in holdings:
         roles = PurePosixPath(agent.work_dir, "volumes", "roles")
         for volume in (volume for volume in agent.volumes if volume.id not in moved):
             path = PurePosixPath(volume.path)
-            if path.is_relative_to(roles):  # nothing is deleted on other disks
+            # A volume on another disk keeps its path, because a reset deletes nothing there.
+            if path.is_relative_to(roles):
                 path = PurePosixPath(agent.work_dir, FOLDER, path.relative_to(roles))
             kept.append(KeptVolume(volume, str(path)))
     return kept
@@ -47,10 +54,11 @@ def build_step(kept: Sequence[KeptVolume]) -> Step:
 
 
 def _build_rename(kept: KeptVolume) -> Command:
+    """Return a resource that renames the volume when it is reverted, which is what a reset does with resources."""
     source, target = shlex.quote(kept.volume.path), shlex.quote(kept.path)
     parent = shlex.quote(str(PurePosixPath(kept.path).parent))
-    # Only root may enter, because the volume's owner may be another account by the time that somebody looks.
-    # Another framework may use an id twice, so what an earlier removal has kept under that name gets a number.
+    # Only root may enter the folder, because the volume's uid may later belong to another account. Another framework
+    # may use a volume id twice, so what an earlier removal has kept under that name gets a number.
     rename = f"(umask 077 && mkdir -p {parent}) && mv -T --backup=numbered {source} {target} && sync {parent}"
     return Command(
         name=f"volume {kept.volume.id}, kept as {kept.path}", check=f"[ -d {source} ]", apply="false", revert=rename

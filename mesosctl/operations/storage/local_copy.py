@@ -1,8 +1,12 @@
-"""A copy of a volume on its own disk, which is sent while the volume's task runs again.
+"""Makes a temporary copy of a persistent volume on its own disk, so that a backup stops the app only briefly.
 
-A script on the host owns the copy (`local_copy.bash`), so it needs nothing from the agent. Where the file system has
-reflinks, the copy is a clone in a folder of root. Elsewhere it is the finished tar stream in a file without a name.
-A volume that is a whole disk always gets the latter: a clone would lie inside it, where its task could change it.
+The task is stopped while the copy is made, and runs again while the copy is downloaded. A script on the host
+(`local_copy.bash`) owns the copy, so the agent is not involved. This module sends the script one-byte *orders*, and
+repeats the current one as a heartbeat. The script deletes the copy if the orders stop or the disk fills up.
+
+If the file system has reflinks, the copy is a clone in a folder that belongs to root. Otherwise it is the finished tar
+stream, in a file without a name. A volume that is a whole disk always gets the latter, because a clone would lie inside
+the volume, where its task could change it.
 """
 
 from __future__ import annotations
@@ -27,9 +31,9 @@ from mesosctl.support.text import printable
 from mesosctl.transport import Dialogue
 
 TICK_SECONDS = 0.2
-"""How often the script looks at the disk."""
+"""How often the script checks the free space on the disk."""
 REPEAT_SECONDS = 1.0
-"""How often the script is told again what to do."""
+"""How often the current order is repeated, to show that mesosctl is still there."""
 SILENCE_SECONDS = 120.0
 """After this long without an order the script deletes the copy. A connection counts as lost after half of it."""
 BOOT_RULES = "/etc/tmpfiles.d"
@@ -40,21 +44,24 @@ WAIT, COPY, SEND = b"w", b"c", b"s"
 
 
 class NoCopy(MesosctlError):
-    """A copy cannot be made, or is gone. `what` is the reason."""
+    """A copy cannot be made, or has been deleted. `what` is the reason."""
 
 
 @dataclass(frozen=True, slots=True)
 class Demand:
-    """What a copy would take, in bytes."""
+    """The bytes that a copy needs, and those that are available on the device that holds it."""
 
     device: int
     needed: int
     room: int
-    """What the disk takes before the agent counts it as filling."""
+    """The bytes that can be added to the disk before the agent considers it to be filling up."""
 
 
 class LocalCopy:
-    """Call `measure`, `make` and `read` in this order. They raise NoCopy and TransportError."""
+    """Controls the script that keeps the copy of one volume.
+
+    Call `measure`, `make` and `read` in this order. They raise NoCopy and TransportError.
+    """
 
     def __init__(self, volume: StoredVolume, pipe: Dialogue) -> None:
         self._volume = volume
@@ -65,7 +72,7 @@ class LocalCopy:
     @classmethod
     @contextmanager
     def of(cls, context: ClusterReader, volume: StoredVolume) -> Iterator[LocalCopy]:
-        """The copy exists no longer than the block."""
+        """Start the script on the volume's host, and yield its controller. The copy is deleted when the block ends."""
         headroom = agent_headroom(context.cluster, context.cluster.host(volume.host))
         ended = threading.Event()
         with connected(context, volume.host) as connection:
@@ -77,17 +84,17 @@ class LocalCopy:
                 ended.set()
 
     def measure(self) -> Demand:
-        """This is done while the task runs."""
+        """Return how much space the copy needs, and how much there is. The task may still be running."""
         device, needed, room = map(int, self._answer().split()[1:])
         return Demand(device, needed, max(room, 0))
 
     def make(self) -> None:
-        """Nothing may write to the volume meanwhile."""
+        """Make the copy, and wait until it is complete. Nothing may write to the volume meanwhile."""
         self._give(COPY)
         self._answer()
 
     def read(self) -> Generator[bytes, None, None]:
-        """Yield the same stream as `read_volume`. Raises instead of ending if it is incomplete."""
+        """Yield the copy as a tar stream, like `read_volume`. Raises NoCopy at the end if the stream is incomplete."""
         self._give(SEND)
         yield from self._pipe.rest()
         if self._pipe.finish() != 0:
@@ -99,7 +106,8 @@ class LocalCopy:
             self._pipe.write(order)
 
     def _repeat_order(self, ended: threading.Event) -> None:
-        with suppress(MesosctlError):  # the reader will notice it too
+        # If the connection is lost, the thread that reads from it will notice and report that.
+        with suppress(MesosctlError):
             while not ended.wait(REPEAT_SECONDS):
                 with self._ordering:
                     self._pipe.write(self._order)
@@ -113,13 +121,18 @@ class LocalCopy:
         return line
 
     def _failure(self) -> NoCopy:
+        """Wait for the script to exit, and return the error that says why it did."""
         status = self._pipe.finish()
         complaint = next(iter(self._pipe.errors.splitlines()), f"its script ended with status {status}")
         return NoCopy(REASONS.get(status) or printable(complaint), where=self._volume.host)
 
 
 def program(volume: StoredVolume, headroom: float) -> str:
-    """The script for an agent that keeps this part of its disks free, according to the inventory."""
+    """Return the shell script that keeps the copy of a volume.
+
+    `headroom` is the fraction of each disk that the agent keeps free, according to the inventory. The value that the
+    agent reports, or the default, is used instead if it is larger.
+    """
     reported = 1 - volume.trash_limit if volume.trash_limit else 0.0
     headroom = max(headroom, reported, DEFAULT_HEADROOM)
 
@@ -130,7 +143,9 @@ def program(volume: StoredVolume, headroom: float) -> str:
         "file": f".trash-{secrets.token_hex(4)}",  # on a whole disk, agents and exports ignore such a name
         "trash": ON_WHOLE_DISK,
         "boot_rules": BOOT_RULES,
-        # The copy itself never makes a disk "filling", and yields to others halfway from there to the trash's limit.
+        # In thousandths of the disk that must stay free. The copy is made only if the disk will not count as "filling"
+        # afterwards. If other writers then take it halfway from there to where the agent empties its trash, the copy is
+        # deleted.
         "ample_part": round(1000 * (headroom + MARGIN)),
         "least_part": round(1000 * (headroom + MARGIN / 2)),
         "tick_seconds": TICK_SECONDS,

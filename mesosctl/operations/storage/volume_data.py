@@ -1,8 +1,13 @@
-"""Reads and fills persistent volumes as tar streams, over SSH and with the host's GNU tar.
+"""Reads the contents of persistent volumes and replaces them, as tar streams over SSH, with the host's GNU tar.
 
-Root reads files that a task controls, and writes files that anybody may have made. GNU tar is built for both: it opens
-each name relative to its directory without following links, refuses names with `..`, and creates links that lead
-outside only after everything else. It always unpacks into a new directory that no other account can reach.
+To *fill* a volume is to replace its contents. The new data is unpacked next to the volume, and swapped in only once it
+is complete. The bundled agent does the swap itself, and puts the old data into its *trash*. With Apache Mesos, the
+scripts of `volume_swap.py` do it.
+
+This is delicate, because root reads files that a task controls, and writes files that anybody may have made. GNU tar is
+built for both: it opens each name relative to its directory without following links, refuses names with `..`, and
+creates links that lead outside only after everything else. It always unpacks into a new directory that no other account
+can reach.
 """
 
 from __future__ import annotations
@@ -39,7 +44,7 @@ export PATH={PATH} LC_ALL=C
 unset TAR_OPTIONS POSIXLY_CORRECT
 tar --version 2>/dev/null | grep -q GNU || exit {NO_TAR}
 """
-# A volume that is a whole disk holds the agent's trash.
+# PACK excludes the agent's trash, which lies inside a volume that is a whole disk.
 PACK = f"""\
 cd {{path}} || exit 2
 exec tar --create --file=- --format=posix --pax-option=delete=atime,delete=ctime --blocking-factor=128 \\
@@ -59,25 +64,37 @@ changed=$(find . \\( -type b -o -type c \\) -printf x -delete \\
   -o -type f -perm /6000 -printf x -exec chmod ug-s {{}} +) || exit 2
 echo "{DISARMED}${{#changed}}" >&2
 """
+"""Shell code that deletes device files and clears set-ID bits in untrusted data, and prints how many it found."""
 FLUSH = "sync -f .\n"
 
 
 @dataclass(frozen=True, slots=True)
 class Filled:
+    """The result of filling a volume."""
+
     disarmed: int = 0
-    """How many devices were left out, and files lost their set-user-ID or set-group-ID bit."""
+    """The number of device files that were deleted, plus that of files that lost their set-user-ID or set-group-ID
+    bit.
+    """
 
 
 Meter = Callable[[str, int | None], AbstractContextManager[Callable[[int], None]]]
-"""Shows a transfer with a title and an expected size. The function that it gives takes the number of bytes so far."""
+"""Shows the progress of a transfer. It takes a title and the expected size, and gives a context manager, whose value is
+to be called with the number of bytes so far.
+"""
 
 
 def unmetered(title: str, expected: int | None) -> AbstractContextManager[Callable[[int], None]]:
+    """A `Meter` that shows nothing."""
     return nullcontext(lambda size: None)
 
 
 def await_volume(context: ClusterReader, persistence_id: str, host: str = "") -> StoredVolume:
-    """Wait until the agent of `host`, or any, has this volume and no executor holds it. Marathon knows that earlier."""
+    """Wait until the agent of `host`, or any agent, reports this volume as unused, and return the volume.
+
+    Marathon's word is not enough, because it learns of a new volume or a stopped task before the agent is done. Raises
+    MesosctlError after `AWAIT_SECONDS`.
+    """
     hosts = [context.cluster.host(host)] if host else None
     listed: StoredVolume | None = None
 
@@ -91,12 +108,13 @@ def await_volume(context: ClusterReader, persistence_id: str, host: str = "") ->
         wait_until(is_unused, timeout=AWAIT_SECONDS, interval=0.2)
     if listed and not listed.used_by:
         return listed
+
     state = f"is still used by {', '.join(listed.used_by)}" if listed else "is not reported by its agent"
     raise MesosctlError(f"the volume {persistence_id} {state}", where=host, fix="mesosctl doctor says why")
 
 
 def counted(chunks: Iterable[bytes], on_progress: Callable[[int], None]) -> Iterator[bytes]:
-    """The same chunks. `on_progress` gets the number of bytes so far."""
+    """Yield the chunks unchanged, and call `on_progress` with the number of bytes so far for each."""
     total = 0
     for chunk in chunks:
         total += len(chunk)
@@ -105,9 +123,10 @@ def counted(chunks: Iterable[bytes], on_progress: Callable[[int], None]) -> Iter
 
 
 def read_volume(context: ClusterReader, volume: Volume, *, is_live: bool = False) -> Generator[bytes, None, None]:
-    """Yield a volume as a tar stream. Its agent need not run.
+    """Yield the contents of a volume as a tar stream. Its agent need not be running.
 
-    Raises MesosctlError instead of ending if the stream is incomplete, or if files changed and it is not `is_live`.
+    Raises MesosctlError at the end if the stream is incomplete. It also does if files changed while they were read,
+    unless `is_live` says that the volume is in use.
     """
     with connected(context, volume.host) as connection:
         ended = yield from connection.download(PRELUDE + PACK.format(path=shlex.quote(volume.path)))
@@ -118,22 +137,24 @@ def read_volume(context: ClusterReader, volume: Volume, *, is_live: bool = False
 
 
 def previous_place(cluster: Cluster, volume: Volume) -> str:
-    """Where filling a volume leaves what it held; "" for the trash."""
+    """Return the path where filling a volume leaves its old contents, or "" if they go to the agent's trash."""
     return "" if cluster.can(Capability.TRASH) else place_of_previous(volume)
 
 
 def fill_volume(
     context: ClusterWriter, volume: Volume, chunks: Iterable[bytes], *, is_trusted: bool = False, size: int = 0
 ) -> Filled:
-    """Replace the data of a volume that no task uses with a tar stream. What it held goes to `previous_place`.
+    """Replace the contents of a volume with a tar stream. No task may be using the volume.
 
-    The volume stays as it is unless `chunks` end without an error, so they can verify themselves. Only a stream that
-    `is_trusted` may create devices and privileged programs. `size` is the room that it needs, if that is known.
+    The old contents are kept (see `locate_previous_contents`). The volume changes only if `chunks` ends without an
+    error, so the iterator can verify its data and raise at the end. Device files and privileged programs are kept only
+    if the stream `is_trusted`. `size` is the disk space that the data needs, or 0 if that is unknown.
     """
     receiving = _through_trash if context.cluster.can(Capability.TRASH) else _through_swap
     with receiving(context, volume) as inbox, connected(context, volume.host) as connection:
         unpack = UNPACK.format(path=shlex.quote(inbox), size=size, capabilities=CAPABILITIES if is_trusted else "")
         ended = connection.upload("".join((PRELUDE, unpack, "" if is_trusted else DISARM, FLUSH)), chunks)
+
         if ended.exit_status == NO_ROOM:
             raise MesosctlError(
                 f"the disk of {volume.path} has no room for {size / 2**20:.0f} MB next to its present data",
@@ -142,6 +163,7 @@ def fill_volume(
             )
         if ended.exit_status != 0:
             raise _failure(volume, "cannot be filled", ended, "the volume is unchanged")
+
     context.record_change(f"{volume.id} filled", volume.host)
     return Filled() if is_trusted else Filled(disarmed=int(ended.errors.rpartition(DISARMED)[2].split()[0]))
 
@@ -149,7 +171,10 @@ def fill_volume(
 def copy_volume(
     context: ClusterWriter, source: Volume, target: Volume, on_progress: Callable[[int], None] = lambda copied: None
 ) -> int:
-    """Fill a volume with an exact copy of another. Returns the size of the stream; `on_progress` gets its growth."""
+    """Fill a volume with an exact copy of another, and return the size of the tar stream.
+
+    `on_progress` is called with the number of bytes copied so far.
+    """
     copied = 0
 
     def note(total: int) -> None:
@@ -164,32 +189,40 @@ def copy_volume(
 
 @contextmanager
 def connected(context: ClusterReader, host: str) -> Iterator[Connection]:
+    """Open a new SSH connection to the host with this name, for the duration of the block."""
     with closing(context.connect(context.cluster)) as transport:
         yield transport.connect(context.cluster.host(host))
 
 
 @contextmanager
 def _through_trash(context: ClusterReader, volume: Volume) -> Iterator[str]:
-    """A directory whose contents become those of the volume if the body succeeds, and are deleted otherwise."""
+    """Yield the path of a directory for new data, which the agent provides.
+
+    If the block succeeds, the agent makes its contents those of the volume, and moves the old ones to its trash.
+    Otherwise the directory is deleted.
+    """
     with context.apis() as apis:
         try:
             inbox = apis.trash().open_inbox(volume)
         except NotFoundOnAgent as error:
             fix = "filling a volume needs the bundled agent of this release: mesosctl upgrade"
             raise MesosctlError(error.what, where=volume.host, fix=fix) from None
+
     try:
         yield inbox.path
-        with context.apis() as apis:  # an idle connection may not outlast the transfer
+        # Connect again, because an idle connection may not have survived the transfer.
+        with context.apis() as apis:
             apis.trash().accept(inbox)
     except BaseException:
-        with suppress(MesosctlError), context.apis() as apis:  # otherwise it expires
+        # If this fails, the agent deletes the directory when it expires.
+        with suppress(MesosctlError), context.apis() as apis:
             apis.trash().discard(inbox)
         raise
 
 
 @contextmanager
 def _through_swap(context: ClusterReader, volume: Volume) -> Iterator[str]:
-    """The same without the agent's help."""
+    """Like `_receive_through_agent`, for an agent without a trash: scripts create the directory and swap it in."""
     swap, accounts = Swap.of(volume), _accounts(context, volume)
 
     def run(script: str, fix: str = "the volume is unchanged") -> Completed:
@@ -204,20 +237,24 @@ def _through_swap(context: ClusterReader, volume: Volume) -> Iterator[str]:
         yield swap.incoming
         if accounts:
             run(swap.hand_over(accounts))
-        await_volume(context, volume.id, volume.host)  # the hold may have expired during the transfer
+        # The hold that keeps the app stopped may have expired during the transfer.
+        await_volume(context, volume.id, volume.host)
     except BaseException:
-        with suppress(MesosctlError):  # otherwise the next filling does it
+        # If this fails, the next filling of the volume deletes the leftovers.
+        with suppress(MesosctlError):
             run(swap.discard())
         raise
+
     swapped = run(swap.commit(), f"nothing was deleted: any file that it lacks is in {swap.previous}. Run this again")
     if SET_ASIDE in swapped.errors.splitlines():
         context.events.say(printable(f"The previous contents are in {swap.previous} on {volume.host}"))
 
 
 def _accounts(context: ClusterReader, volume: Volume) -> list[str]:
-    """The accounts of the host that must be able to write to a volume."""
+    """Return the host's accounts that the volume's app runs as, and that must therefore be able to write to it."""
     if not volume.app:
         return []
+
     with context.apis() as apis:
         definition = next((item for item in apis.marathon.definitions() if item["id"] == volume.app), None)
     flags = context.cluster.marathon.flags
@@ -226,6 +263,7 @@ def _accounts(context: ClusterReader, volume: Volume) -> list[str]:
 
 
 def _failure(volume: Volume, what: str, ended: Completed, fix: str) -> MesosctlError:
+    """Return the error for a script that failed on a volume, with the last lines of its standard error."""
     if ended.exit_status == NO_TAR:
         return MesosctlError("GNU tar is not installed", where=volume.host, fix="mesosctl bootstrap installs it")
     reasons = [printable(line) for line in ended.errors.splitlines()[-5:]] or [f"exit status {ended.exit_status}"]

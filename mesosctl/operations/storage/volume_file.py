@@ -1,8 +1,12 @@
-"""The file of `volume export`: a tar file that any tar unpacks, and that carries its own checksum.
+"""Writes the file that `volume export` produces, and reads and verifies the files that `volume import` gets.
 
-a pax global header      announces the checksum, so that a truncated file is not taken for one without any
-the volume's tar stream
-one block                `mesosctl-volume sha256=…` of everything before it, which tar never reads
+The exported file is a tar file that any tar can unpack, and that carries its own checksum. It has three parts:
+
+    a pax global header      announces the checksum, so that a truncated file is not taken for one without a checksum
+    the volume's tar stream
+    one block                `mesosctl-volume sha256=…` of everything before it; tar stops before this block
+
+Ordinary tar files without a checksum can be imported too.
 """
 
 from __future__ import annotations
@@ -28,14 +32,14 @@ HEADER = tarfile.TarInfo.create_pax_global_header({"comment": ANNOUNCEMENT})
 CHECKSUM = b"mesosctl-volume sha256="
 END_OF_ARCHIVE = bytes(2 * BLOCK)
 USTAR = slice(257, 262)
-"""Where the first header of a tar file says `ustar`."""
+"""The bytes of a tar file's first header that contain the magic word `ustar`."""
 
 
 @dataclass(frozen=True, slots=True)
 class FileSummary:
     size: int
     sha256: str
-    """Of the whole file, as sha256sum prints it."""
+    """The checksum of the whole file, as sha256sum prints it."""
     has_checksum: bool = True
 
 
@@ -47,7 +51,10 @@ class TarTarget:
     stream: BinaryIO | None = None
 
     def replaces(self) -> bool:
-        """Whether it is an existing tar file. Raises RefusedError if it is another file, or cannot be created."""
+        """Return whether the export would overwrite an existing tar file, or an empty file.
+
+        Raises RefusedError if it would overwrite any other file, or if the file cannot be created.
+        """
         path = Path(self.name)
         if self.stream:
             return False
@@ -56,6 +63,7 @@ class TarTarget:
             raise RefusedError(f"the folder {what}", where=str(path.parent), fix="choose another file")
         if not path.is_file():
             return False
+
         with _reading(self.name), path.open("rb") as present:
             start = present.read(BLOCK)
         if start and start[USTAR] != b"ustar":
@@ -64,13 +72,16 @@ class TarTarget:
 
     @property
     def is_file(self) -> bool:
-        """Whether it can be written again from its beginning, unlike a pipe or a device."""
+        """Whether the target is or will be a regular file, which can be rewritten from the start, unlike a pipe."""
         path = Path(self.name)
         return not self.stream and (path.is_file() or not path.exists())
 
     @contextmanager
     def opened(self) -> Iterator[BinaryIO]:
-        """A file appears only if the block succeeds. Raises MesosctlError, also for a reader that has gone away."""
+        """Yield a stream to write the export to. A regular file is created or replaced only if the block succeeds.
+
+        Raises MesosctlError if writing fails, which includes a pipe whose reader has exited.
+        """
         path = Path(self.name)
         try:
             if self.stream:
@@ -90,29 +101,35 @@ class TarTarget:
 
 
 def write(stream: BinaryIO, tar: Iterable[bytes]) -> FileSummary:
-    """Write a tar stream with its checksum. Raises OSError."""
+    """Write the header, a tar stream and the checksum, and return the size and hash of it all. Raises OSError."""
     digest, size, last = hashlib.sha256(HEADER), len(HEADER), HEADER
     for chunk in tar:
         stream.write(last)
         digest.update(chunk)
         size, last = size + len(chunk), chunk
+
     checksum = _checksum_block(digest.hexdigest())
     digest.update(checksum)
-    stream.write(last + checksum)  # at once, because a tar that reads from a pipe exits at the end of the archive
+    # Write the last chunk and the checksum at once, because a tar that reads from a pipe exits at the end of the
+    # archive.
+    stream.write(last + checksum)
     return FileSummary(size + BLOCK, digest.hexdigest())
 
 
 class TarSource:
-    """A tar file or stream from anywhere. Methods raise RefusedError."""
+    """A tar file or stream to import, which need not come from `volume export`. Its methods raise RefusedError."""
 
     def __init__(self, name: str, stream: BinaryIO) -> None:
         self.name = name
         self._stream = stream
         self.summary: FileSummary | None = None
-        """Set once it has been read to its end and found whole."""
+        """The size and the checksum. It is set once the source has been read to its end and found intact."""
 
     def verify(self) -> None:
-        """Read a file once in advance, so that a damaged one stops no app. A pipe can be read only once."""
+        """Read and check a regular file in advance, so that no app is stopped for a damaged one.
+
+        Does nothing for a pipe, which can be read only once.
+        """
         with _reading(self.name):
             if stat.S_ISREG(os.fstat(self._stream.fileno()).st_mode):
                 start = self._stream.tell()
@@ -121,7 +138,11 @@ class TarSource:
                 self._stream.seek(start)
 
     def chunks(self) -> Iterator[bytes]:
-        """Yield the contents. Raises instead of ending if they are truncated or damaged."""
+        """Yield the contents in chunks, and set `summary` at the end.
+
+        Raises RefusedError if the source is not a tar file. If it is truncated or has a wrong checksum, that is raised
+        in place of the last chunk.
+        """
         digest, size = hashlib.sha256(), 0
         start = unread = self._read(len(HEADER))
         if start[USTAR] != b"ustar" and start != END_OF_ARCHIVE:
@@ -130,13 +151,16 @@ class TarSource:
                 "  if it is a backup of the cluster: mesosctl restore FILE --app APP --replace-volume"
             )
             raise RefusedError("this is not a tar file", where=self.name, fix=fix)
-        # The end is kept back until it is known whether it has a checksum.
+
+        # Always hold back the last two blocks, because the very last may be the checksum, which is not part of what it
+        # covers.
         while more := self._read(CHUNK):
             unread += more
             chunk, unread = unread[: -len(END_OF_ARCHIVE)], unread[-len(END_OF_ARCHIVE) :]
             digest.update(chunk)
             size += len(chunk)
             yield chunk
+
         digest.update(unread[:-BLOCK])
         last_block = unread[-BLOCK:]
         has_checksum = last_block.startswith(CHECKSUM)
@@ -144,6 +168,7 @@ class TarSource:
             raise RefusedError("the file is damaged: its checksum is wrong", where=self.name, fix="use another copy")
         if not has_checksum and (ANNOUNCEMENT.encode() in start or unread != END_OF_ARCHIVE):
             raise RefusedError("the file is truncated, or its end was changed", where=self.name, fix="use another copy")
+
         digest.update(last_block)
         self.summary = FileSummary(size + len(unread), digest.hexdigest(), has_checksum)
         yield unread

@@ -1,7 +1,11 @@
-"""Takes the persistent volumes off a host that leaves: moves them with their instances, or gives them up.
+"""Takes the persistent volumes off a host that leaves the cluster: moves them to other agents, or gives them up.
 
-Marathon stores how far each move has come (`mesosctl.runtime.marathon.core.residents`), and each step here begins with
-what Marathon says. So any control machine can continue after an interruption.
+A *resident* is an instance of an app that has persistent volumes. Its *site* is the set of volumes that it uses, on one
+agent. During a move it also has a *spare* site: the new volumes before the *switch* to them, and the old ones
+afterwards. A *hold* tells Marathon to keep an instance stopped.
+
+Marathon stores how far each move has come (`mesosctl.runtime.marathon.core.residents`), and each step here starts from
+that state. So any control machine can continue after an interruption.
 
     stage       valid data    the instance              after a failure
     placing     original      runs                      the move is cancelled
@@ -12,8 +16,8 @@ what Marathon says. So any control machine can continue after an interruption.
 Invariants:
 
 - An instance is stopped only when its destination has the reservation, the images and the space.
-- Data are copied only while no task uses them. The hold is a lease, so the app starts again if this machine dies, and
-  Marathon refuses the switch if a task has run since the copy began.
+- Data is copied only while no task uses it. The hold expires unless it is renewed, so the app starts again if this
+  machine dies. Marathon refuses the switch if a task has run since the copy began.
 - After the switch, one of the two sites is released only if the agent of the other has just reported its volumes.
 """
 
@@ -45,27 +49,31 @@ from mesosctl.tasks.mesos.flags import agent_flags
 HOLD_REASON = "the move of its volume"
 ANY_AGENT = ""
 PREFERRED_SECONDS = 10.0
-"""How long the agent of the plan may take to reserve, before any other may."""
+"""How long to wait for a reservation on an agent that the plan has chosen, before trying the next."""
 RESERVE_SECONDS = 60.0
 ALTERNATIVES = 2
-"""How many more agents are tried by name if that of the plan does not reserve, or lacks space or an image."""
+"""How many other agents are tried by name if the plan's first choice does not reserve, or lacks space or an image."""
 OR_DELETE = "To delete the host's volumes instead, add --delete-volumes; `mesosctl volume export APP FILE` saves one"
 
 
 def hostnames(cluster: Cluster, host: Host) -> frozenset[str]:
-    """The names under which Marathon may know the agent of a host."""
+    """Return the names under which Marathon may know the agent of a host. Empty if the host is not an agent."""
     if not host.has(Role.AGENT):
         return frozenset()
     return frozenset({*host.aliases, agent_flags(cluster, host)["hostname"]})
 
 
 def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings], successor: str = "") -> VolumePlan:
-    """Plan where the host's instances go, and which of their volumes can go nowhere.
+    """Plan which agent each of the host's resident instances moves to, and which volumes cannot move at all.
 
-    Raises RefusedError if volumes might be able to move, but that cannot be found out or done now.
+    `holdings` is what the host's agent has reported about its volumes. `successor` is the name of the host that
+    replaces this one, if any. It is preferred as the destination, even if it has not joined yet.
+
+    Raises RefusedError if the volumes might be movable, but that cannot be found out or done right now.
     """
     names = hostnames(context.cluster, host)
     volumes = [volume for agent in holdings for volume in agent.volumes if volume.app]
+
     try:
         workloads = _resident_workloads(context, host)
         if not workloads:
@@ -75,7 +83,8 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
     except ResidentsUnsupported:
         reason = "this Marathon cannot move volumes"
         plan = volume_plan.without_support(workloads, names, reason)
-        if plan.losses and context.cluster.can(Capability.TRASH):  # then it is an earlier release of ours
+        # This is the bundled runtime of an earlier release, so an upgrade would make the move possible.
+        if plan.losses and context.cluster.can(Capability.TRASH):
             raise _cannot_move(host, reason, "mesosctl upgrade") from None
         return plan
     except MesosctlError as error:
@@ -83,22 +92,26 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
         if volumes:
             raise _cannot_move(host, error.what, "`mesosctl doctor` says why") from None
         return VolumePlan(is_known=False)
-    # The master reports a drained agent as inactive. Whether that one responds shows in `holdings`.
+
+    # The master reports a drained agent as inactive, so `holdings` has to show whether that one responds.
     own = next((agent for agent in agents if is_of(agent, host) and (agent.connected or agent.deactivated)), None)
     is_silent = own is None or any(agent.error for agent in holdings)
     if is_silent and any(is_on(resident.site, names) for resident in residents):
         raise _cannot_move(host, "its agent is not responding", f"mesosctl restart mesos-agent --limit {host.name}")
-    # Only hosts of the inventory can be filled.
+
+    # Data can be copied only to hosts of the inventory, because that needs SSH.
     destinations = [agent for agent in agents if _host_of(context.cluster, agent)]
     preferred = next((agent.hostname for agent in agents if _is_successor(context.cluster, agent, successor)), "")
     if successor and own and not preferred:
         destinations.append(successor_of(own, successor))
-    # An agent that is merely down could take a volume later. That makes it a hindrance, and not a loss.
+
+    # An agent that is merely down could take a volume later. Such a volume blocks the move for now, but is not lost.
     absent = [
         agent_flags(context.cluster, other)["hostname"]
         for other in context.cluster.with_role(Role.AGENT)
         if other.name != host.name and not any(is_of(agent, other) for agent in destinations)
     ]
+
     planner = VolumePlanner(residents, workloads, destinations, names, preferred or successor, absent)
     plan = planner.plan({volume.id for volume in volumes})
     if plan.hindrances:
@@ -109,9 +122,10 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
 
 
 def plan_giving_up(context: ClusterReader, host: Host) -> VolumePlan:
-    """Plan the loss of the host's volumes, without contacting the host."""
+    """Return a plan in which all volumes on the host are lost. The host itself is not contacted."""
     if not host.has(Role.AGENT):
         return VolumePlan()
+
     names = hostnames(context.cluster, host)
     try:
         workloads = _resident_workloads(context, host)
@@ -142,9 +156,10 @@ def move_volumes(
 
 
 def give_up_volumes(context: ClusterWriter, host: Host, names: Collection[str]) -> None:
-    """Let the apps that have volumes on an agent with one of these hostnames start on empty ones."""
+    """Tell Marathon to abandon the volumes on the agent with one of these hostnames, so apps start on empty ones."""
     if not host.has(Role.AGENT) or not (workloads := _resident_workloads(context, host)):
         return
+
     with context.apis() as apis:
         residents = Residents(apis.marathon)
         try:
@@ -155,6 +170,7 @@ def give_up_volumes(context: ClusterWriter, host: Host, names: Collection[str]) 
                 context.record_change("volumes given up", host.name)
                 apis.marathon.wipe([loss.instance for loss in losses])
             return
+
         for resident in listed:
             for site in (resident.spare, resident.site):
                 if site and is_on(site, names):
@@ -163,7 +179,7 @@ def give_up_volumes(context: ClusterWriter, host: Host, names: Collection[str]) 
 
 
 class _Mover:
-    """Moves the instances of one host."""
+    """Moves the resident instances off one host."""
 
     def __init__(self, context: ClusterWriter, apis: ClusterApis, host: Host, timeout: float, meter: Meter) -> None:
         self._meter = meter
@@ -175,10 +191,14 @@ class _Mover:
         self._residents = Residents(apis.marathon, timeout)
 
     def run(self, plan: VolumePlan) -> None:
-        """Move each instance. One that no agent can take does not keep the others from moving."""
+        """Move each instance that the plan does not give up.
+
+        An instance that no agent can take does not keep the others from moving. Its UnfitTarget is raised at the end.
+        """
         given_up = {loss.instance for loss in plan.losses}
         preferred = {move.instance: (move.to, *move.alternatives[:ALTERNATIVES]) for move in plan.moves}
         leaving = [resident for resident in self._residents.list() if self._is_here(resident)]
+
         unplaced = []
         # An interrupted move comes first, so that an app never lacks two instances.
         for resident in sorted(leaving, key=lambda resident: resident.move is None):
@@ -194,11 +214,16 @@ class _Mover:
         return is_on(resident.site, self._hostnames) or is_on(resident.spare, self._hostnames)
 
     def _move(self, resident: Resident, preferred: Sequence[str]) -> None:
-        """Settle what an earlier run has left of a move, then move the instance if its valid data are still here."""
+        """Move one instance off the host, trying the `preferred` agents first.
+
+        A move that an earlier run has left unfinished is completed or undone first. A new one is needed only if the
+        instance's valid data is still on this host.
+        """
         self._context.record_change(f"move of the volumes of {resident.id}", self._host.name)
         is_valid_here = is_on(resident.site, self._hostnames)
+
         if resident.move is MoveStage.SWITCHED:
-            # An earlier move has brought it to this host, which is now leaving too. Going back saves a second copy.
+            # If an earlier move has brought it to this host, which is now leaving too, going back saves a second copy.
             if is_valid_here and self._return_to_original(resident):
                 self._context.events.say(f"{resident.app}: returned to its original volume")
                 return
@@ -208,6 +233,7 @@ class _Mover:
             self._residents.cancel(resident.id)
         if not is_valid_here:
             return
+
         with self._cancelled_on_failure(resident):
             self._find_target(resident, preferred)
             with self._residents.leased(resident.id, HOLD_REASON) as stopped:
@@ -217,7 +243,11 @@ class _Mover:
 
     @contextmanager
     def _cancelled_on_failure(self, resident: Resident) -> Iterator[None]:
-        """Leave no reservation behind. Marathon refuses if the switch has arrived, and a task has been launched."""
+        """Cancel the move if the block fails, so that no reservation is left behind.
+
+        Marathon refuses the cancellation if it has already received the switch and launched a task. That error is
+        ignored.
+        """
         try:
             yield
         except BaseException:
@@ -226,11 +256,16 @@ class _Mover:
             raise
 
     def _find_target(self, resident: Resident, preferred: Sequence[str]) -> None:
-        """Reserve on an agent that has the space and the images. The app keeps running. Raises UnfitTarget."""
+        """Reserve a spare site on an agent that has the disk space and the images. The app keeps running meanwhile.
+
+        The `preferred` agents are tried in order, and then any agent that Marathon picks. Raises UnfitTarget if none is
+        suitable.
+        """
         failures: list[UnfitTarget] = []
         for hostname in (*preferred, ANY_AGENT):
             if hostname == ANY_AGENT and failures:
-                break  # Marathon might choose one of those again
+                # Marathon might pick an agent that has just turned out to be unsuitable.
+                break
             if reserved := self._reserve(resident, hostname):
                 try:
                     self._prepare(reserved)
@@ -240,13 +275,14 @@ class _Mover:
                     self._residents.cancel(resident.id)
                 else:
                     return
+
         reasons = [failure.what for failure in failures] or [f"no other agent has room for {resident.app}"]
         fix = failures[0].fix if failures else "it needs its CPUs, memory, ports and kind of disk. Make room"
         head = f"{resident.app} was not stopped, and stays on {self._host.name} with its volumes:"
         raise UnfitTarget("\n    ".join([head, *reasons]), fix=f"{fix}; then run this again")
 
     def _reserve(self, resident: Resident, hostname: str) -> Resident | None:
-        """The instance with its spare site; None if no agent has reserved one in time."""
+        """Ask Marathon for a spare site on an agent. Return the instance once it has one, or None after a timeout."""
         seconds = min(RESERVE_SECONDS if hostname == ANY_AGENT else PREFERRED_SECONDS, self._timeout)
         self._residents.move(resident.id, hostname)
         with suppress(ResidentTimeout):
@@ -254,17 +290,19 @@ class _Mover:
         return None
 
     def _prepare(self, reserved: Resident) -> None:
-        """Get the images onto the destination and check its space, while the app still runs. Raises UnfitTarget."""
+        """Pull the app's images onto the destination, and check its disk space. Raises UnfitTarget if either fails."""
         destination = self._destination_of(reserved)
         assert reserved.spare
         if not (sources := self._reported(reserved.site)):
             what = f"the agent does not report the volumes of {reserved.app}"
             raise MesosctlError(what, where=self._host.name, fix="`mesosctl doctor` says why; then run this again")
+
         workload = _resident_workloads(self._context, self._host).get(reserved.app)
         # Images come first, because they may take space on the same disk.
         for image in requirements.images(workload) if workload and not reserved.suspended else ():
             self._context.events.say(f"{reserved.app}: getting {printable(image.name)} onto {destination.name}")
             provide_image(self._context, destination, reserved.app, image)
+
         copies = [
             (sources[volume.path], await_volume(self._context, volume.id, destination.name))
             for volume in reserved.spare.volumes
@@ -273,6 +311,7 @@ class _Mover:
         require_space(self._context, copies)
 
     def _copy(self, stopped: Resident) -> None:
+        """Copy each volume of a stopped instance to the volume with the same path in its spare site."""
         destination = self._destination_of(stopped)
         assert stopped.site
         assert stopped.spare
@@ -280,34 +319,44 @@ class _Mover:
         # A release in the meantime may have added a volume, whose data would be left behind.
         if any(volume.path not in targets for volume in stopped.site.volumes):
             raise MesosctlError(f"{stopped.app} has got another volume since its move began", fix="run this again")
+
         for volume in stopped.site.volumes:
             self._context.events.say(f"{stopped.app}: stopped; copying volume {volume.path} to {destination.name}")
-            # Only the agent knows for sure that the task is gone: Marathon also gives up one that it cannot reach.
+            # Only the agent knows for sure that the task is gone. Marathon also counts a task as gone if it cannot
+            # reach it.
             source = await_volume(self._context, volume.id, self._host.name)
             target = await_volume(self._context, targets[volume.path], destination.name)
             with self._meter(stopped.app, None) as on_progress:
                 copy_volume(self._context, source, target, on_progress)
 
     def _finish(self, resident: Resident) -> None:
-        """Release the original once the copy has proved itself. Otherwise return to it, or else keep both."""
+        """Wait until the instance works on the copy, and then release the original volumes.
+
+        If it does not work, return it to the original where that is safe, or else keep both. In either case, raise
+        MesosctlError.
+        """
         try:
             moved = self._residents.wait_ready(resident.id)
         except ResidentTimeout:
             raise self._failed_on_copy(resident, f"it is not healthy after {self._timeout:g} s") from None
         except ResidentCrashing as crashing:
             raise self._failed_on_copy(resident, crashing.what) from None
+
         assert moved.site
         if moved.launch_error and not moved.suspended:
             raise self._failed_on_copy(resident, printable(moved.launch_error))
-        # Marathon learns only after a minute that a host has lost its power.
+        # Ask the agent itself, because Marathon needs a minute to notice that a host has lost power.
         if not self._reported(moved.site):
             raise self._failed_on_copy(resident, f"the agent of {moved.site.host} does not report that copy")
+
         self._residents.finish(resident.id)
         state = "suspended" if moved.suspended else "running"
         self._context.events.say(f"{resident.app}: moved with its data, and {state} on {moved.site.host}")
 
     def _failed_on_copy(self, resident: Resident, reason: str) -> MesosctlError:
-        """Return to the original if that loses nothing. The error says which of the two is valid."""
+        """Move the instance back to its original if that loses nothing. Return an error that says which data is
+        valid.
+        """
         if self._return_to_original(resident):
             what = f"{resident.app} did not start on the copy of its volume, and has returned to the original: {reason}"
             return MesosctlError(what, fix="correct that, then run this again")
@@ -319,45 +368,61 @@ class _Mover:
         )
 
     def _return_to_original(self, resident: Resident) -> bool:
-        """Whether the instance has returned. That releases the copy, so the original must still be there."""
+        """Undo the switch if no process has started on the copy yet, and return whether it was undone.
+
+        This releases the copy, so the original's agent must still report the original.
+        """
         current = self._residents.get(resident.id)
         if not current.awaits_first_start or not self._reported(current.spare):
             return False
         if not current.stopped and not self._reported(current.site):
-            return False  # nobody can tell whether its task has started
-        with self._residents.leased(resident.id, HOLD_REASON) as stopped:  # ends a launch that is under way
+            # The copy's agent is silent, so nobody can tell whether the task has started.
+            return False
+
+        # The hold stops a launch that is under way.
+        with self._residents.leased(resident.id, HOLD_REASON) as stopped:
             # Checked again, because the task may have started, and written to the copy, before the hold stopped it.
             if stopped.awaits_first_start:
                 self._residents.cancel(resident.id)
         return stopped.awaits_first_start
 
     def _can_fill(self, spare: VolumeSite) -> bool:
-        """Whether the spare site of an earlier run is still of use."""
+        """Return whether a spare site from an earlier run is on another agent that is usable and reports its
+        volumes.
+        """
         return not is_on(spare, self._hostnames) and bool(self._destination(spare.host) and self._reported(spare))
 
     def _reported(self, site: VolumeSite | None) -> dict[str, StoredVolume]:
-        """The volumes of a site by path, as its agent reports them now; empty unless it reports them all."""
+        """Ask a site's agent for its volumes, and return them by path. The result is empty unless it reports them
+        all.
+        """
         cluster = self._context.cluster
         hosts = [host for host in cluster.with_role(Role.AGENT) if is_on(site, hostnames(cluster, host))]
         if site is None or not hosts:
             return {}
+
         present = {volume.id: volume for agent in self._apis.trash().holdings(hosts) for volume in agent.volumes}
         if any(volume.id not in present for volume in site.volumes):
             return {}
         return {volume.path: present[volume.id] for volume in site.volumes}
 
     def _destination_of(self, resident: Resident) -> Host:
+        """Return the host of an instance's spare site. Raises MesosctlError if that is no usable agent of the
+        inventory.
+        """
         if resident.spare and (destination := self._destination(resident.spare.host)):
             return destination
         fix = "add that agent to the inventory, or bring it back; then run this again"
         raise MesosctlError(f"{resident.app} was placed on an agent that cannot be filled", fix=fix)
 
     def _destination(self, hostname: str) -> Host | None:
+        """Return the inventory's host for the usable agent with this hostname, or None."""
         agents = (agent for agent in self._apis.master().agents() if agent.hostname == hostname and is_usable(agent))
         return next((_host_of(self._context.cluster, agent) for agent in agents), None)
 
 
 def _resident_workloads(context: ClusterReader, host: Host) -> Mapping[str, AppState]:
+    """Return the apps and pods with persistent volumes that a drain of the host has to consider, by id."""
     with draining(context, host) as drain:
         return {id: workload for id, workload in drain.workloads().items() if workload.is_resident}
 

@@ -1,4 +1,9 @@
-"""Reads the volumes of an instance for `backup` and `volume export`, and stops it as briefly as possible."""
+"""Reads the persistent volumes of an app's instance for `backup` and `volume export`, with the shortest possible stop.
+
+For consistent data, the instance must not run while its volumes are read. If the host's disk has room, the volumes are
+first copied there (`local_copy.py`), and the instance starts again before the slow download. Otherwise it stays stopped
+for the whole transfer.
+"""
 
 from __future__ import annotations
 
@@ -23,33 +28,39 @@ READING_INTERRUPTED = "An unfinished file is not kept. Stopped instances start a
 
 @dataclass(frozen=True, slots=True)
 class Pause:
-    """A time for which an instance was stopped."""
+    """The record that an instance was stopped so that its volumes could be read."""
 
     app: str
     instance: str
     host: str
     local_copy: bool
-    """Whether it ended before the transfer."""
+    """Whether a local copy was made, so that the instance could start again before the transfer."""
 
 
 class CopyLost(MesosctlError):
-    """A copy was deleted while it was sent. Its instance has run since, so the stream cannot be completed."""
+    """A local copy was deleted during its download. The instance has run since, so the stream cannot be completed."""
 
 
 class VolumeReader:
+    """Reads volumes as tar streams, and records in `pauses` which instances it has stopped for that."""
+
     def __init__(self, context: ClusterWriter, *, copies_locally: bool = True) -> None:
         self.pauses: list[Pause] = []
         self._context = context
         self._copies_locally = copies_locally
         self._stops = Pauses(context)
         self._lost_copies: set[str] = set()
-        """The instances that get no second copy."""
+        """The ids of the instances whose local copy was lost. They do not get another."""
 
     @contextmanager
     def streams(
         self, instance: Resident | None, volumes: Sequence[StoredVolume], *, is_live: bool
     ) -> Iterator[list[Stream]]:
-        """A tar stream for each volume, all of one moment if there is an `instance` to stop. Read them in turn."""
+        """Yield a list with a tar stream for each volume. Read the streams one after another, inside the block.
+
+        If `instance` is given, it is stopped, so that all streams show the same moment. It starts again once the local
+        copies are made, or else when the block ends. `is_live` tolerates files that change while they are read.
+        """
         with ExitStack() as pause, ExitStack() as on_host:
             copies = self._prepare(instance, volumes, on_host) if instance else []
 
@@ -67,7 +78,10 @@ class VolumeReader:
             yield [on_host.enter_context(closing(stream)) for stream in streams]
 
     def until_complete(self, write: Callable[[], Written]) -> Written:
-        """Call a function that writes a file from its beginning, and again whenever a copy is lost under it."""
+        """Call `write` until it completes without losing a local copy, and return its result.
+
+        Each call must write its file from the beginning.
+        """
         while True:
             try:
                 return write()
@@ -75,11 +89,18 @@ class VolumeReader:
                 self._context.events.warn(f"{lost.where}: {lost.what}. Starting again, without that copy")
 
     def await_return(self, *, done: str = "") -> None:
-        """Wait until the stopped instances are ready again. Raises InstanceNotBack, which says what is `done`."""
+        """Wait until the stopped instances are ready again.
+
+        Raises InstanceNotBack otherwise. Its message includes `done`, which says what has been achieved.
+        """
         self._stops.await_return(done=done)
 
     def _prepare(self, instance: Resident, volumes: Sequence[StoredVolume], on_host: ExitStack) -> list[LocalCopy]:
-        """All volumes get a copy or none does, because one without a copy keeps the instance stopped anyway."""
+        """Return a `LocalCopy` for each volume, measured but not yet made, or an empty list if copies cannot be used.
+
+        Either all volumes get a copy or none does, because a single volume without one keeps the instance stopped
+        anyway. `on_host` owns the copies' scripts.
+        """
         if not self._copies_locally or instance.suspended or instance.id in self._lost_copies:
             return []
 
@@ -92,6 +113,7 @@ class VolumeReader:
         return copies
 
     def _make(self, instance: Resident, copies: Sequence[LocalCopy], on_host: ExitStack) -> bool:
+        """Make the local copies, and return whether all succeeded."""
         try:
             for copy in copies:
                 copy.make()
@@ -103,6 +125,7 @@ class VolumeReader:
         return True
 
     def _do_without(self, instance: Resident, obstacle: NoCopy, on_host: ExitStack) -> None:
+        """Delete the local copies, and warn that the instance will be stopped for the whole transfer."""
         on_host.close()
         self._context.events.warn(
             f"{instance.app} will be stopped for the whole transfer, "
@@ -110,6 +133,7 @@ class VolumeReader:
         )
 
     def _sent(self, instance: Resident, copy: LocalCopy) -> Stream:
+        """Yield the tar stream of a local copy. Raises CopyLost if the copy is deleted meanwhile."""
         try:
             yield from copy.read()
         except NoCopy as loss:
@@ -122,7 +146,7 @@ class VolumeReader:
 
 
 def _require_room(demands: Sequence[Demand], host: str) -> None:
-    """Volumes on the same disk share its room."""
+    """Raise NoCopy unless all copies fit. Volumes on the same disk share its free space."""
     for demand in demands:
         needed = sum(other.needed for other in demands if other.device == demand.device)
         if needed > demand.room:

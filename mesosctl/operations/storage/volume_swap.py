@@ -1,12 +1,14 @@
-"""The scripts that give a volume new contents on an agent without a trash.
+"""Shell scripts that replace the contents of a persistent volume, for agents that cannot do that themselves.
 
-Each filling has a folder on the volume's disk, which only root can enter:
+The bundled agent swaps in new data on request, and keeps the old in its trash. The agent of Apache Mesos cannot, so
+`volume_data.py` runs these scripts as root. Each replacement, or *filling*, has its own folder on the volume's disk,
+which only root can enter:
 
-    FOLDER/incoming    the new data, while they arrive. They are a copy, so a later filling deletes what is left of them
-    FOLDER/data        what the volume held before. Only emptying the host deletes it
+    FOLDER/incoming    the new data while it arrives. It is only a copy, so a later filling deletes any leftovers
+    FOLDER/data        the previous contents. They are deleted only when the host is emptied
 
-The volume is untouched until all data are on the disk. The swap then only renames, and finishes even if the connection
-is lost. If the host loses power in between, every file is still in one of the three places.
+The volume is untouched until all new data is on the disk. The swap then only renames files, and finishes even if the
+connection is lost. If the host loses power meanwhile, every file is still in the volume, in `incoming` or in `data`.
 """
 
 from __future__ import annotations
@@ -21,11 +23,12 @@ from pathlib import PurePosixPath
 from mesosctl.clients.volumes import Json, Volume
 
 ON_WHOLE_DISK = ".trash-" + "[0-9a-f]" * 8
-"""The pattern of the folders inside a volume that is a whole disk. The bundled agent's trash has such names too."""
+"""The glob for the folders of fillings inside a volume that is a whole disk. The bundled agent's trash matches too."""
 SET_ASIDE = "set-aside"
 """What the swap prints on standard error if the volume had contents."""
 
-# Leftovers are renamed first, so that a client that was only suspended cannot swap half of them in.
+# Leftovers are renamed before they are deleted. Otherwise an earlier client that was only suspended could resume, and
+# swap in half-deleted data.
 _PREPARE = """\
 umask 077
 mkdir -p "${folder%/*}" && cd -P "${folder%/*}" || exit 2
@@ -34,13 +37,14 @@ find . -mindepth 2 -maxdepth 2 -path "./$siblings/stale" -execdir rm -rf --one-f
 find . -mindepth 1 -maxdepth 1 -name "$siblings" -type d -empty -delete
 mkdir -m 700 "$folder" || exit 2
 """
-# On a whole disk the task's account could put a link in place of the folder.
+# On a whole disk the folder lies inside the volume, so the task's account could replace it with a link.
 _ENTER = """\
 cd -P "$folder" || exit 2
 [ "$PWD" = "$(cd -P "${folder%/*}" && pwd)/${folder##*/}" ] && [ -n "$(find . -maxdepth 0 -user root ! -perm /077)" ] ||
   { echo "$folder has been replaced" >&2; exit 2; }
 """
-# An account has different ids on different hosts, and Apache's agent hands over only the volume's top directory.
+# An account has different ids on different hosts, and Apache's agent changes the owner of only the volume's top
+# directory.
 _HAND_OVER = """\
 owner=$(stat -c %u incoming) || exit 2
 heir=
@@ -56,7 +60,8 @@ elif [ -n "$heir" ]; then
 fi
 sync -f .
 """
-# Nothing slow may come before the renames: an interrupted client releases the instance without waiting for them.
+# Nothing slow may come before the renames, because an interrupted client lets the instance start without waiting for
+# them.
 _UNINTERRUPTED = """\
 [ -d incoming ] || { echo 'another command has filled it meanwhile' >&2; exit 2; }
 trap '' HUP INT TERM PIPE
@@ -65,7 +70,7 @@ _SWAP_DIRECTORY = """\
 [ ! -e "$volume" ] || mv -T "$volume" data || exit 2
 mv -T incoming "$volume" || { mv -T data "$volume"; exit 2; }
 """
-# A mount point cannot be renamed.
+# A whole disk is a mount point, which cannot be renamed, so its entries are moved instead.
 _SWAP_ENTRIES = """\
 stays=lost+found
 [ ! -e incoming/lost+found ] || stays=$siblings
@@ -89,12 +94,15 @@ exit 0
 
 
 def place_of_previous(volume: Volume) -> str:
-    """Where the previous contents of a volume go, with `*` for the name that each filling chooses."""
+    """Return the path where a volume's previous contents are kept, with `*` for the name that each filling chooses."""
     return f"{_folder_prefix(volume)}*/data"
 
 
 def host_accounts(definition: Json, default: str | None) -> list[str]:
-    """The host's accounts, other than root, that the tasks of an app or a pod run as. A Docker image has its own."""
+    """Return the host's accounts, other than root, that the tasks of an app or a pod run as.
+
+    The list is empty for a Docker app, because its image has its own accounts.
+    """
     if (definition.get("container") or {}).get("type") == "DOCKER":
         return []
     members = definition.get("containers") or [definition]
@@ -104,13 +112,17 @@ def host_accounts(definition: Json, default: str | None) -> list[str]:
 
 @dataclass(frozen=True, slots=True)
 class Swap:
-    """One filling of a volume. Methods return scripts for root."""
+    """One filling of a volume. Its methods only return shell scripts, which the caller runs as root.
+
+    The order is `prepare`, unpacking into `incoming`, optionally `hand_over`, and then `commit` or `discard`.
+    """
 
     volume: Volume
     folder: str
 
     @classmethod
     def of(cls, volume: Volume) -> Swap:
+        """Return a new filling of a volume, with a unique name for its folder."""
         moment = "" if is_whole_disk(volume) else time.strftime("%Y%m%dT%H%M%SZ-", time.gmtime())
         return cls(volume, _folder_prefix(volume) + moment + secrets.token_hex(4))
 
@@ -123,18 +135,22 @@ class Swap:
         return f"{self.folder}/data"
 
     def prepare(self) -> str:
+        """Return the script that deletes leftovers of earlier fillings, and creates the empty folder `incoming`."""
         return self._script(_PREPARE, _ENTER, "mkdir -m 755 incoming\n")
 
     def hand_over(self, accounts: Sequence[str]) -> str:
-        """Give the new files to the first of these accounts, unless they belong to one of them."""
+        """Return the script that gives the new files to the first of these accounts, unless one of them owns the
+        data.
+        """
         return self._script(_ENTER, f"set -- {shlex.join(accounts)}\n", _HAND_OVER)
 
     def commit(self) -> str:
+        """Return the script that moves the volume's contents to `previous`, and the new data into the volume."""
         swap = _SWAP_ENTRIES if is_whole_disk(self.volume) else _SWAP_DIRECTORY
         return self._script(_ENTER, _UNINTERRUPTED, swap, _REPORT, _CLEAN_UP)
 
     def discard(self) -> str:
-        """Must not follow a `commit`, which may still be running."""
+        """Return the script that deletes the new data. Never run it after `commit`, which may still be running."""
         return self._script(_ENTER, _CLEAN_UP)
 
     def _script(self, *parts: str) -> str:
@@ -144,7 +160,7 @@ class Swap:
 
 
 def is_whole_disk(volume: Volume) -> bool:
-    """Any other volume is at DISK/volumes/roles/ROLE/ID."""
+    """Return whether a volume is a whole disk, rather than a folder at DISK/volumes/roles/ROLE/ID."""
     return PurePosixPath(volume.path).name != volume.id
 
 

@@ -1,4 +1,8 @@
-"""Prepares the host that an instance is about to move to, while the instance still runs: disk space and images."""
+"""Checks the disk space and pulls the Docker images on the host that an app's persistent volumes will move to.
+
+`volume_moves.py` does this while the app's instance is still running, so that an unsuitable destination causes no
+downtime.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +21,12 @@ from mesosctl.support.text import printable
 from mesosctl.tasks.mesos.flags import agent_flags
 
 SECONDS = 1800.0
-"""The time limit for adding up the files of a volume, and for a pull."""
+"""The time limit for measuring a volume, and for pulling an image."""
 # Files may vanish while the task runs, so the exit status of du means nothing.
 USED = "cd {path} && du --summarize --one-file-system --block-size=1 . | cut -f1"
 FREE = "stat --format=%d {path} && echo $(($(stat --file-system --format='%a * %S' {path})))"
-# Unlike the agent, Docker's client finds the login for Docker Hub under only one of its names.
+# Docker's client, unlike the agent, finds the credentials for Docker Hub under only one of the Hub's names, so sed
+# rewrites the others.
 PULL = """\
 export DOCKER_HOST=unix://{socket}
 ! {may_be_cached} || ! docker image inspect -- {image} >/dev/null 2>&1 || exit 0
@@ -44,7 +49,11 @@ class _ScriptFailed(MesosctlError):
 
 
 def require_space(context: ClusterReader, copies: Sequence[tuple[Volume, Volume]]) -> None:
-    """Raise UnfitTarget unless each source fits into its target. A reservation says nothing about the real disk."""
+    """Raise UnfitTarget unless the data of each source volume fits on the disk of its target volume.
+
+    `copies` has pairs of source and target. The disk must be asked, because a reservation in Mesos says nothing about
+    its real free space.
+    """
     needed: Counter[str] = Counter()
     for source, target in copies:
         *_, used = _output(context, source.host, USED.format(path=shlex.quote(source.path)))
@@ -59,7 +68,11 @@ def require_space(context: ClusterReader, copies: Sequence[tuple[Volume, Volume]
 
 
 def provide_image(context: ClusterReader, host: Host, app: str, image: Image) -> None:
-    """Pull an image as the host's agent would, with its logins. Raises UnfitTarget."""
+    """Pull an image onto a host, with the Docker socket and the registry credentials of the host's agent.
+
+    A cached image is enough unless the app always pulls. Raises UnfitTarget if the pull fails, but only warns if the
+    app may have credentials of its own.
+    """
     flags = agent_flags(context.cluster, host)
     script = PULL.format(
         socket=shlex.quote(flags.get("docker_socket", "/var/run/docker.sock")),
@@ -67,6 +80,7 @@ def provide_image(context: ClusterReader, host: Host, app: str, image: Image) ->
         image=shlex.quote(image.name),
         logins=shlex.quote(flags.get("docker_config", "{}").removeprefix("file://")),
     )
+
     try:
         _output(context, host.name, script)
     except _ScriptFailed as error:
@@ -74,15 +88,17 @@ def provide_image(context: ClusterReader, host: Host, app: str, image: Image) ->
         if not image.may_have_login:
             fix = f"bring the registry or that tag back, or give the app another image: mesosctl app update {app} FILE"
             raise UnfitTarget(problem, fix=fix) from None
-        # Only a task gets the app's secrets. If its pull fails too, the instance returns to its original.
+        # Only a task gets the app's secrets. If its pull fails too, the instance returns to its original volume.
         context.events.warn(f"{app}: {problem}. Its task will try again with the app's own login")
 
 
 def _output(context: ClusterReader, host: str, script: str) -> list[str]:
+    """Run a shell script on a host, and return the lines of its output. Raises `_ScriptFailed` if it fails."""
     lines: list[str] = []
     with closing(context.connect(context.cluster)) as transport:
         connection = transport.connect(context.cluster.host(host))
         ended = connection.run(f"export PATH={PATH} LC_ALL=C\n{script}\n", lines.append, timeout=SECONDS)
+
     if ended.exit_status != 0:
         reason = printable(ended.errors.strip().rpartition("\n")[2]) or f"exit status {ended.exit_status}"
         raise _ScriptFailed(reason, where=host, fix="correct that, then run this again")
