@@ -74,16 +74,18 @@ class Reset(Operation[ResetPlan, Outcome]):
 
     def plan(self, context: ClusterReader) -> ResetPlan:
         refuse(context.cluster, context.limit)
-        kept = locked_out(context)
+        keep_access = locked_out(context)
 
-        also = ", and delete the data" if self.data else ""
-        question = f"To undo all this{also}, type the name of the cluster"
+        data_clause = ", and delete the data" if self.data else ""
+        question = f"To undo all this{data_clause}, type the name of the cluster"
 
         keep_secrets = not self.data and _leaves_state_behind(context)
-        undone = steps(context.limit, data=self.data, keep_access=kept, keep_secrets=keep_secrets)
-        plan = plan_steps(context, undone, question, revert=True)
+        reset_steps = steps(context.limit, data=self.data, keep_access=keep_access, keep_secrets=keep_secrets)
+        plan = plan_steps(context, reset_steps, question, revert=True)
         holdings = at_stake(context) if context.limit.stages is None else ()
-        return ResetPlan(**replace(plan, answer=context.cluster.name).fields(), keep_access=kept, holdings=holdings)
+        return ResetPlan(
+            **replace(plan, answer=context.cluster.name).fields(), keep_access=keep_access, holdings=holdings
+        )
 
     def check(self, plan: ResetPlan, context: ClusterReader) -> None:
         if self.data:
@@ -100,8 +102,8 @@ class Reset(Operation[ResetPlan, Outcome]):
         hosts = context.limit.hosts
         if context.limit.stages is not None or any(host.is_server for host in hosts):
             return Impact(is_watched=False)
-        ending = {task.app for agent in plan.holdings for task in agent.tasks}
-        return Impact(leaving=[host.name for host in hosts], interrupted=ending)
+        interrupted_apps = {task.app for agent in plan.holdings for task in agent.tasks}
+        return Impact(leaving=[host.name for host in hosts], interrupted=interrupted_apps)
 
     def apply(self, plan: ResetPlan, context: ClusterWriter) -> Outcome:
         report = context.apply_steps(plan.steps[::-1], revert=True, diff=context.diff, release_locks=True)
@@ -125,11 +127,11 @@ def _orphaned_tasks(context: ClusterReader) -> list[Problem]:
 
     with context.on(*agents).open_run() as run:
         run.gather()
-    in_use = [
-        host.name
-        for host in agents
-        if (facts := run.facts.get(host.name)) and (facts.mesos.tasks or facts.mesos.volumes)
-    ]
+    in_use: list[str] = []
+    for host in agents:
+        facts = run.facts.get(host.name)
+        if facts and (facts.mesos.tasks or facts.mesos.volumes):
+            in_use.append(host.name)
     if not in_use:
         return []
 
@@ -314,8 +316,8 @@ def _earlier(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         for item in tasks.resources_of(tasks.stage(name), cluster, host, facts)
     ]
 
-    named = {name for item in present if isinstance(item, Packages) for name in item.names}
-    packages = tuple(name for name in facts.mesos.packages if name not in named and name not in KEPT)
+    declared_packages = {name for item in present if isinstance(item, Packages) for name in item.names}
+    packages = tuple(name for name in facts.mesos.packages if name not in declared_packages and name not in KEPT)
     resources: list[Resource] = [Packages(names=packages, manager=facts.package_manager)] if packages else []
 
     resources.append(ServiceRemoved(name="docker", manager=facts.init))
@@ -326,8 +328,8 @@ def _earlier(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     for component in COMPONENTS:
         resources += component.leftovers(cluster, host, facts)
 
-    known = {item.id for item in present if not isinstance(item, Command) or item.revert}
-    return list({item.id: item for item in resources if item.id not in known}.values())
+    undone_elsewhere = {item.id for item in present if not isinstance(item, Command) or item.revert}
+    return list({item.id: item for item in resources if item.id not in undone_elsewhere}.values())
 
 
 def _releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

@@ -29,8 +29,8 @@ class StartCluster(Operation[Plan, Outcome]):
         """Plan the steps that start the services, on all hosts but those with outdated secrets."""
         # These hosts have secrets from before a rotation, as after a return to a snapshot. Their services would never
         # become ready.
-        reverted = authority.behind(context.cluster, context.facts)
-        return plan_steps(context, [_without(step, reverted) for step in start_steps()], "")
+        outdated_hosts = authority.behind(context.cluster, context.facts)
+        return plan_steps(context, [_without(step, outdated_hosts) for step in start_steps()], "")
 
     def check(self, plan: Plan, context: ClusterReader) -> None:
         if context.is_whole:
@@ -41,12 +41,12 @@ class StartCluster(Operation[Plan, Outcome]):
         services.
         """
         report = context.apply_steps(plan.steps, release_locks=True)
-        reverted = authority.behind(context.cluster, context.facts)
+        outdated_hosts = authority.behind(context.cluster, context.facts)
 
         for host in context.limit.hosts:
             if report.interrupted or report.hosts[host.name].failure:
                 continue
-            if host.name in reverted:
+            if host.name in outdated_hosts:
                 report.hosts[host.name].failure = HostFailure(
                     cause=authority.RETIRED_SECRETS,
                     message=f"nothing was started: {authority.BEHIND}",

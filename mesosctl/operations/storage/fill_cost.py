@@ -90,9 +90,11 @@ def estimate(fills: Iterable[Fill], holdings: Sequence[Holdings]) -> FillCost:
 
     endangered = []
     for disk, entries in trash.items():
-        anyway = list(_giving_way(entries, certain[disk]))
-        at_worst = _giving_way(entries, incoming[disk])
-        endangered += [EndangeredEntry(entry, depends_on_placement=entry not in anyway) for entry in at_worst]
+        certain_losses = list(_giving_way(entries, certain[disk]))
+        possible_losses = _giving_way(entries, incoming[disk])
+        endangered += [
+            EndangeredEntry(entry, depends_on_placement=entry not in certain_losses) for entry in possible_losses
+        ]
     return FillCost(endangered=endangered, replaced=replaced, incoming=incoming)
 
 

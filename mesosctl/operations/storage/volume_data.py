@@ -129,11 +129,11 @@ def read_volume(context: ClusterReader, volume: Volume, *, is_live: bool = False
     unless `is_live` says that the volume is in use.
     """
     with connected(context, volume.host) as connection:
-        ended = yield from connection.download(PRELUDE + PACK.format(path=shlex.quote(volume.path)))
-    if ended.exit_status == FILES_CHANGED and not is_live:
-        raise _failure(volume, "changed while it was read", ended, "stop whatever else writes to it, and try again")
-    if ended.exit_status not in (0, FILES_CHANGED):
-        raise _failure(volume, "cannot be read", ended, "correct that, and try again")
+        result = yield from connection.download(PRELUDE + PACK.format(path=shlex.quote(volume.path)))
+    if result.exit_status == FILES_CHANGED and not is_live:
+        raise _failure(volume, "changed while it was read", result, "stop whatever else writes to it, and try again")
+    if result.exit_status not in (0, FILES_CHANGED):
+        raise _failure(volume, "cannot be read", result, "correct that, and try again")
 
 
 def previous_place(cluster: Cluster, volume: Volume) -> str:
@@ -150,22 +150,22 @@ def fill_volume(
     error, so the iterator can verify its data and raise at the end. Device files and privileged programs are kept only
     if the stream `is_trusted`. `size` is the disk space that the data needs, or 0 if that is unknown.
     """
-    receiving = _through_trash if context.cluster.can(Capability.TRASH) else _through_swap
-    with receiving(context, volume) as inbox, connected(context, volume.host) as connection:
+    receive = _through_trash if context.cluster.can(Capability.TRASH) else _through_swap
+    with receive(context, volume) as inbox, connected(context, volume.host) as connection:
         unpack = UNPACK.format(path=shlex.quote(inbox), size=size, capabilities=CAPABILITIES if is_trusted else "")
-        ended = connection.upload("".join((PRELUDE, unpack, "" if is_trusted else DISARM, FLUSH)), chunks)
+        result = connection.upload("".join((PRELUDE, unpack, "" if is_trusted else DISARM, FLUSH)), chunks)
 
-        if ended.exit_status == NO_ROOM:
+        if result.exit_status == NO_ROOM:
             raise MesosctlError(
                 f"the disk of {volume.path} has no room for {size / 2**20:.0f} MB next to its present data",
                 where=volume.host,
                 fix="the volume is unchanged. Free some space; mesosctl volume list shows the volumes there",
             )
-        if ended.exit_status != 0:
-            raise _failure(volume, "cannot be filled", ended, "the volume is unchanged")
+        if result.exit_status != 0:
+            raise _failure(volume, "cannot be filled", result, "the volume is unchanged")
 
     context.record_change(f"{volume.id} filled", volume.host)
-    return Filled() if is_trusted else Filled(disarmed=int(ended.errors.rpartition(DISARMED)[2].split()[0]))
+    return Filled() if is_trusted else Filled(disarmed=int(result.errors.rpartition(DISARMED)[2].split()[0]))
 
 
 def copy_volume(
@@ -227,10 +227,10 @@ def _through_swap(context: ClusterReader, volume: Volume) -> Iterator[str]:
 
     def run(script: str, fix: str = "the volume is unchanged") -> Completed:
         with connected(context, volume.host) as connection:
-            ended = connection.upload(PRELUDE + script, ())
-        if ended.exit_status != 0:
-            raise _failure(volume, "cannot be filled", ended, fix)
-        return ended
+            result = connection.upload(PRELUDE + script, ())
+        if result.exit_status != 0:
+            raise _failure(volume, "cannot be filled", result, fix)
+        return result
 
     try:
         run(swap.prepare())
@@ -262,9 +262,9 @@ def _accounts(context: ClusterReader, volume: Volume) -> list[str]:
     return host_accounts(definition, default) if definition else []
 
 
-def _failure(volume: Volume, what: str, ended: Completed, fix: str) -> MesosctlError:
+def _failure(volume: Volume, what: str, result: Completed, fix: str) -> MesosctlError:
     """Return the error for a script that failed on a volume, with the last lines of its standard error."""
-    if ended.exit_status == NO_TAR:
+    if result.exit_status == NO_TAR:
         return MesosctlError("GNU tar is not installed", where=volume.host, fix="mesosctl bootstrap installs it")
-    reasons = [printable(line) for line in ended.errors.splitlines()[-5:]] or [f"exit status {ended.exit_status}"]
+    reasons = [printable(line) for line in result.errors.splitlines()[-5:]] or [f"exit status {result.exit_status}"]
     return MesosctlError("\n    ".join([f"{volume.path} {what}:", *reasons]), where=volume.host, fix=fix)

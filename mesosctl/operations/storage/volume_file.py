@@ -144,7 +144,7 @@ class TarSource:
         in place of the last chunk.
         """
         digest, size = hashlib.sha256(), 0
-        start = unread = self._read(len(HEADER))
+        start = held_back = self._read(len(HEADER))
         if start[USTAR] != b"ustar" and start != END_OF_ARCHIVE:
             fix = (
                 "if it is compressed, unpack it into a pipe: zcat FILE | mesosctl volume import APP - --yes\n"
@@ -155,23 +155,23 @@ class TarSource:
         # Always hold back the last two blocks, because the very last may be the checksum, which is not part of what it
         # covers.
         while more := self._read(CHUNK):
-            unread += more
-            chunk, unread = unread[: -len(END_OF_ARCHIVE)], unread[-len(END_OF_ARCHIVE) :]
+            held_back += more
+            chunk, held_back = held_back[: -len(END_OF_ARCHIVE)], held_back[-len(END_OF_ARCHIVE) :]
             digest.update(chunk)
             size += len(chunk)
             yield chunk
 
-        digest.update(unread[:-BLOCK])
-        last_block = unread[-BLOCK:]
+        digest.update(held_back[:-BLOCK])
+        last_block = held_back[-BLOCK:]
         has_checksum = last_block.startswith(CHECKSUM)
         if has_checksum and last_block != _checksum_block(digest.hexdigest()):
             raise RefusedError("the file is damaged: its checksum is wrong", where=self.name, fix="use another copy")
-        if not has_checksum and (ANNOUNCEMENT.encode() in start or unread != END_OF_ARCHIVE):
+        if not has_checksum and (ANNOUNCEMENT.encode() in start or held_back != END_OF_ARCHIVE):
             raise RefusedError("the file is truncated, or its end was changed", where=self.name, fix="use another copy")
 
         digest.update(last_block)
-        self.summary = FileSummary(size + len(unread), digest.hexdigest(), has_checksum)
-        yield unread
+        self.summary = FileSummary(size + len(held_back), digest.hexdigest(), has_checksum)
+        yield held_back
 
     def _read(self, size: int) -> bytes:
         with _reading(self.name):

@@ -94,23 +94,22 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
         return VolumePlan(is_known=False)
 
     # The master reports a drained agent as inactive, so `holdings` has to show whether that one responds.
-    own = next((agent for agent in agents if is_of(agent, host) and (agent.connected or agent.deactivated)), None)
-    is_silent = own is None or any(agent.error for agent in holdings)
+    own_agent = next((agent for agent in agents if is_of(agent, host) and (agent.connected or agent.deactivated)), None)
+    is_silent = own_agent is None or any(agent.error for agent in holdings)
     if is_silent and any(is_on(resident.site, names) for resident in residents):
         raise _cannot_move(host, "its agent is not responding", f"mesosctl restart mesos-agent --limit {host.name}")
 
     # Data can be copied only to hosts of the inventory, because that needs SSH.
     destinations = [agent for agent in agents if _host_of(context.cluster, agent)]
     preferred = next((agent.hostname for agent in agents if _is_successor(context.cluster, agent, successor)), "")
-    if successor and own and not preferred:
-        destinations.append(successor_of(own, successor))
+    if successor and own_agent and not preferred:
+        destinations.append(successor_of(own_agent, successor))
 
     # An agent that is merely down could take a volume later. Such a volume blocks the move for now, but is not lost.
-    absent = [
-        agent_flags(context.cluster, other)["hostname"]
-        for other in context.cluster.with_role(Role.AGENT)
-        if other.name != host.name and not any(is_of(agent, other) for agent in destinations)
-    ]
+    absent: list[str] = []
+    for other in context.cluster.with_role(Role.AGENT):
+        if other.name != host.name and not any(is_of(agent, other) for agent in destinations):
+            absent.append(agent_flags(context.cluster, other)["hostname"])
 
     planner = VolumePlanner(residents, workloads, destinations, names, preferred or successor, absent)
     plan = planner.plan({volume.id for volume in volumes})

@@ -97,9 +97,9 @@ def _output(context: ClusterReader, host: str, script: str) -> list[str]:
     lines: list[str] = []
     with closing(context.connect(context.cluster)) as transport:
         connection = transport.connect(context.cluster.host(host))
-        ended = connection.run(f"export PATH={PATH} LC_ALL=C\n{script}\n", lines.append, timeout=SECONDS)
+        result = connection.run(f"export PATH={PATH} LC_ALL=C\n{script}\n", lines.append, timeout=SECONDS)
 
-    if ended.exit_status != 0:
-        reason = printable(ended.errors.strip().rpartition("\n")[2]) or f"exit status {ended.exit_status}"
+    if result.exit_status != 0:
+        reason = printable(result.errors.strip().rpartition("\n")[2]) or f"exit status {result.exit_status}"
         raise _ScriptFailed(reason, where=host, fix="correct that, then run this again")
     return lines
