@@ -1,4 +1,9 @@
-"""Certificates from ACME: the settings of an ingress host, and what its failed orders mean."""
+"""Configures the ingress to get TLS certificates from an ACME server, such as Let's Encrypt, and reports failures.
+
+The ingress is the HAProxy in front of the cluster's apps. Its controller orders a certificate for each host name of an
+app. This module builds the ACME part of that controller's settings, and turns its failed orders into problems for
+`mesosctl status` and `doctor`.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +21,9 @@ from mesosctl.tasks.packages.balancers import ACME_CLIENT
 from mesosctl.tasks.sections.ingress import Acme, Ingress
 
 CAUSE = "acme"
+"""The id of the problems that this module reports."""
 _SHOWN = 3
+"""How many different failure reasons get a message of their own."""
 _RETRY = "To retry now: mesosctl exec --limit ingress systemctl reload mesos-ingress"
 _FIXES = {
     "validation": "point the name at the ingress hosts in DNS and open their port 80 to the ACME server, or exclude "
@@ -27,19 +34,21 @@ _FIXES = {
     "refused": "correct the app's host name or ingress.acme, or exclude the name with ingress.acme.domains",
     "host": f"check the host's disk and clock; mesosctl bootstrap installs a missing {ACME_CLIENT}. {_RETRY}",
 }
+"""The advice for each value of `AcmeCertificate.failure`."""
 
 
 @frozen(kw_only=True)
 class AcmeCertificate:
-    """A host name that needs a certificate. Times are seconds since the epoch."""
+    """The state of the certificate for one host name, as the ingress reports it. Times are seconds since the epoch."""
 
     name: str
     until: int
-    """0 until the first certificate arrives."""
+    """When the certificate expires, or 0 if there is none yet."""
     next_order: int
     failure: str
-    """Of the last order: `validation`, `rate-limit`, `unreachable`, `refused`, `host`, or "" if it did not fail."""
+    """Why the last order failed: `validation`, `rate-limit`, `unreachable`, `refused` or `host`. "" if it did not."""
     reason: str
+    """The error message of that failure."""
 
     @property
     def is_valid(self) -> bool:
@@ -47,11 +56,17 @@ class AcmeCertificate:
 
 
 def settings(cluster: Cluster, host: Host, acme: Acme, own_certificates: Sequence[str]) -> dict[str, object]:
+    """Return the section `acme` of the controller's settings on a host.
+
+    `own_certificates` are the paths of the certificates that the operator has provided in the inventory.
+    """
     proxy, port = cluster.proxy, cluster.settings(Ingress).http_port
     others = (peer for peer in cluster.with_role(Role.INGRESS) if peer.name != host.name)
+
     environment = {}
     if proxy.https:
         environment = {"https_proxy": with_login(proxy, proxy.https), "no_proxy": no_proxy.for_environment(cluster)}
+
     return {
         "directory": acme.directory,
         "email": acme.email or "",
@@ -64,22 +79,29 @@ def settings(cluster: Cluster, host: Host, acme: Acme, own_certificates: Sequenc
 
 
 def failures(certificates: Sequence[AcmeCertificate]) -> Iterator[Problem]:
-    """Failed renewals come first, the nearest expiry at the top. Names with the same reason share a message."""
+    """Yield a problem for each reason why orders have failed. Host names with the same reason share one.
+
+    Failed renewals come first, sorted by expiry, and then names that never had a certificate. After `_SHOWN` reasons,
+    one last problem counts the remaining names.
+    """
     by_reason: dict[str, list[AcmeCertificate]] = {}
     for certificate in sorted(certificates, key=lambda certificate: (not certificate.until, certificate.until)):
         if certificate.failure:
             by_reason.setdefault(certificate.reason, []).append(certificate)
+
     for first, *others in list(by_reason.values())[:_SHOWN]:
         also = f" (and {plural(len(others), 'other name')})" if others else ""
         retry = f"{datetime.fromtimestamp(first.next_order, UTC):%Y-%m-%d %H:%M} UTC"
         message = f"{_state(first)}{also}: {first.reason}; next attempt at {retry}"
         yield Problem(CAUSE, (), printable(message), _FIXES.get(first.failure, ""))
+
     if more := sum(len(names) for names in list(by_reason.values())[_SHOWN:]):
         message = f"the orders for {plural(more, 'other name')} have failed too"
         yield Problem(CAUSE, (), message, "mesosctl status --output json lists them")
 
 
 def _state(certificate: AcmeCertificate) -> str:
+    """Describe a certificate whose order has failed: it is missing, will expire, or has expired."""
     if not certificate.until:
         return f"no certificate for {certificate.name}"
     end = f"{datetime.fromtimestamp(certificate.until, UTC):%Y-%m-%d}"

@@ -1,4 +1,9 @@
-"""The ingress as a component: its place in the cluster, and what it reports."""
+"""Describes the ingress to commands that handle all services alike, such as `mesosctl status`, `doctor` and `reset`.
+
+The ingress is an HAProxy that makes Marathon's apps reachable under host names and service ports. On each ingress host,
+a controller configures HAProxy and writes a status file. Most of this module reads that file into an `IngressState`,
+and combines the states of all hosts into an `IngressHealth`. `COMPONENT`, at the end, is what the commands use.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +30,7 @@ _SHOWN_PROBLEMS = 3
 
 @frozen(kw_only=True)
 class BusyPort:
-    """An app's service port, which another program has on an ingress host."""
+    """A service port of an app that the ingress cannot open, because another program on the host listens there."""
 
     app: str
     port: int
@@ -38,13 +43,15 @@ class BusyPort:
 
 @frozen(kw_only=True)
 class IngressState:
+    """What the ingress on one host reports about itself."""
+
     serving: bool
     apps: int = 0
     tasks: int = 0
     trouble: str = ""
-    """Why its routes may be out of date, or a certificate or a port is not served."""
+    """Why the routes may be out of date, or why a certificate or a port is not served. "" if all is well."""
     problems: tuple[str, ...] = ()
-    """Those of single apps, such as tasks that HAProxy cannot reach."""
+    """Problems of single apps, such as tasks that HAProxy cannot reach."""
     busy_ports: tuple[BusyPort, ...] = ()
     acme: tuple[AcmeCertificate, ...] = ()
 
@@ -55,26 +62,28 @@ class IngressState:
 
 @frozen(kw_only=True)
 class Ingresses:
-    """The verdict on all ingress hosts. An app's wrong label is not their fault."""
+    """The health of the ingress on all its hosts. A mistake in an app's labels does not make it unhealthy."""
 
     missing: tuple[str, ...]
+    """The names of the ingress hosts that do not serve."""
     addresses: tuple[str, ...]
-    """Of those that serve."""
+    """The URLs of the hosts that serve."""
     apps: int = 0
     tasks: int = 0
     trouble: str = ""
-    """That of the first host which has one."""
+    """The trouble of the first host that reports any, preceded by that host's name."""
     problems: tuple[str, ...] = ()
     acme_names: int = 0
     """How many host names need a certificate from ACME."""
     acme_missing: tuple[str, ...] = ()
-    """Those for which a serving host has no valid one."""
+    """The host names for which at least one serving host has no valid certificate."""
 
     @property
     def healthy(self) -> bool:
         return not self.missing and not self.trouble
 
     def describe(self, unasked: frozenset[str]) -> Description:
+        """Return the ingress's line in the summary of `status`."""
         if not self.addresses:
             return Description("not serving", level="bad", missing=self.missing, trouble=self.trouble)
         more = len(self.problems) - _SHOWN_PROBLEMS
@@ -91,12 +100,17 @@ class Ingresses:
 
 
 def ask(cluster: Cluster, host: Host) -> str:
-    """The controller also runs while another program has the port of HTTP, and its report then says which."""
+    """Return shell code that prints the controller's status file, under a key that tells whether HAProxy responds.
+
+    The file is useful even if HAProxy does not respond. The controller keeps running while another program has the HTTP
+    port, and then reports which program that is.
+    """
     report = f'"$(cat {service.STATUS_FILE} 2>/dev/null)"'
     return f"if {service.answers(cluster)}; then tell ingress {report}; else tell ingress_closed {report}; fi\n"
 
 
 def read(answer: PrintedValues) -> IngressState:
+    """Return the state of a host's ingress, from the output of `build_status_script`."""
     try:
         report = json.loads(answer.first("ingress"))
     except ValueError:
@@ -113,6 +127,7 @@ def read(answer: PrintedValues) -> IngressState:
 
 
 def _why_closed(answer: PrintedValues) -> str:
+    """Return the controller's explanation of why HAProxy does not respond, or "" if there is none."""
     try:
         return str(json.loads(answer.first("ingress_closed"))["trouble"])
     except ValueError:
@@ -120,7 +135,10 @@ def _why_closed(answer: PrintedValues) -> str:
 
 
 def failures(state: IngressState) -> Iterator[Problem]:
-    """A port that another program has is the host's fault: the app's definition is right."""
+    """Yield the problems of an ingress host: service ports that other programs occupy, and failed ACME orders.
+
+    An occupied port counts as a problem of the host, because nothing is wrong with the app's definition.
+    """
     for busy in state.busy_ports[:_SHOWN_PROBLEMS]:
         yield Problem(
             PORT_IN_USE,
@@ -133,12 +151,15 @@ def failures(state: IngressState) -> Iterator[Problem]:
 
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ingresses | None:
+    """Return the health of the ingress in the cluster, or None if it has no hosts or not all of them were queried."""
     statuses = asked(cluster, Role.INGRESS, hosts)
     if not statuses:
         return None
+
     standings = {name: status.standings.get(Role.INGRESS) for name, status in statuses.items()}
     states = {name: state for name, state in standings.items() if isinstance(state, IngressState)}
     serving = {name: state for name, state in states.items() if state.serving}
+
     certificates = [certificate for state in serving.values() for certificate in state.acme]
     troubles = (f"{name}: {printable(trouble)}" for name, state in states.items() if (trouble := _trouble(state)))
     return Ingresses(
@@ -154,6 +175,7 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ingresses | None:
 
 
 def _trouble(state: IngressState) -> str:
+    """Return the trouble that a host reports, or else its first occupied port, or ""."""
     if state.trouble or not state.busy_ports:
         return state.trouble
     return state.busy_ports[0].description
@@ -169,6 +191,7 @@ def _rollback_loss(cluster: Cluster) -> str:
 
 
 def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the ingress's folder and files for `reset` to remove, if mesosctl has ever set it up on the host."""
     if service.FOLDER not in facts.ownership.paths:
         return []
     files = (service.UNIT, *service.written_files(facts))

@@ -1,9 +1,11 @@
-"""The ingress on a host: HAProxy's package, and the runtime's controller, which runs it under a unit of our own.
+"""Installs and configures the ingress on a host, or removes it from a host that has lost that role.
 
-The controller reads its settings and certificates again when they change, so only a new release restarts it.
+The ingress makes Marathon's apps reachable under host names and service ports. It consists of the distribution's
+HAProxy and of a controller from mesosctl's runtime, which runs HAProxy within its own systemd unit. The controller
+reloads its settings and certificates when they change, so only a new release restarts it.
 
-No SELinux boolean such as `haproxy_connect_any` is set. By the rules of Fedora's policy, the controller and its HAProxy
-run as `unconfined_service_t`, not as `haproxy_t`.
+No SELinux boolean such as `haproxy_connect_any` is needed. Under Fedora's policy, the controller and its HAProxy run as
+`unconfined_service_t`, not as `haproxy_t`.
 """
 
 from __future__ import annotations
@@ -39,25 +41,31 @@ IDENTITY_FILE, POLICY_FILE = f"{FOLDER}/identity.json", f"{FOLDER}/policy.json"
 PROBE = f"$(sed -n 's/^ExecStart=//p' {UNIT}) --probe"
 """A sh command that sends a request for each host name to a task, and prints the results as JSON."""
 DATA_ENTRIES = ("routes.json", ".routes.json.new", "acme/")
+"""What the controller writes into its data directory. mesosctl never deletes anything else there."""
 _OLDEST = {"debian": 12, "ubuntu": 22, "redhat": 9}
-"""The first releases with HAProxy 2.4."""
+"""The oldest release of each distribution that has HAProxy 2.4 or later."""
 
 
 class IngressUnit(NamedTuple):
+    """The values for the template of the systemd unit."""
+
     cluster: str
     program: str
     settings: str
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the packages, files and service of the ingress, or their removal if the host has lost the role."""
     if not host.has(Role.INGRESS):
         if SERVICE not in facts.enabled:
             return []
         removed = ServiceRemoved(name=SERVICE, manager=facts.init)
         return [removed, *(FileReverted(path=path) for path in (UNIT, *written_files(facts)))]
+
     chains, data_dir = certificates(cluster, host), cluster.settings(Ingress).data_dir
     plain_files = {IDENTITY_FILE: _identity(cluster, host), POLICY_FILE: _policy(cluster)}
     secret_files = {**chains, SETTINGS_FILE: _settings(cluster, host, list(chains))}
+
     unit = IngressUnit(cluster.name, f"{bundled_release(cluster)}/{runtime_programs.INGRESS.path}", SETTINGS_FILE)
     ready = f"[ -f {STATUS_FILE} ] && {answers(cluster)}"
     return [
@@ -76,16 +84,21 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def written_files(facts: Facts) -> list[str]:
+    """Return the paths of the files that mesosctl has written into the ingress's configuration folder."""
     return sorted(path for path in facts.ownership.paths if path.startswith(f"{FOLDER}/"))
 
 
 def answers(cluster: Cluster) -> str:
-    """A sh command that succeeds if HAProxy answers a request."""
+    """Return a shell command that succeeds if the host's HAProxy responds to a request."""
     return f"{get('127.0.0.1', str(cluster.settings(Ingress).http_port), '/')} | grep -q '^No app has this host name'"
 
 
 def certificates(cluster: Cluster, host: Host) -> dict[str, str]:
-    """Chains with their keys, by path. A name gets the first valid one that has it."""
+    """Return the PEM files that the ingress serves, by path. Each has a certificate chain and its private key.
+
+    The order matters, because a host name gets the first valid certificate that covers it. The inventory's certificates
+    come first, and the one from the cluster's own CA last.
+    """
     given = enumerate(cluster.settings(Ingress).certificates, 1)
     chains = {f"{FOLDER}/certificate-{number}.pem": f"{secret.reveal()}\n" for number, secret in given}
     if cluster.vault and (own := cluster.vault.hosts.get(ingress_principal(host.name))):
@@ -94,9 +107,11 @@ def certificates(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def _settings(cluster: Cluster, host: Host, chains: list[str]) -> str:
+    """Return the text of the controller's settings.json. `chains` are the paths of the certificate files."""
     declared, marathon = cluster.settings(Ingress), cluster.marathon
     scheme = "https" if marathon.https_only else "http"
     taken = (port for port in ports.incoming(cluster, host) if port.program != SERVICE)
+
     document = {
         "marathons": [
             f"{scheme}://{endpoint(server.address, marathon.client_port)}"
@@ -115,13 +130,14 @@ def _settings(cluster: Cluster, host: Host, chains: list[str]) -> str:
         "internal_networks": declared.internal_networks,
         "timeout": declared.timeout,
     }
+
     if declared.acme:
         document["acme"] = acme.settings(cluster, host, declared.acme, chains[: len(declared.certificates)])
     return json.dumps(document, indent=2) + "\n"
 
 
 def _identity(cluster: Cluster, host: Host) -> str:
-    """What the host tells Marathon about itself and its peers."""
+    """Return the text of identity.json: what the host tells Marathon about itself and the other ingress hosts."""
     hosts = [peer.name for peer in cluster.with_role(Role.INGRESS)]
     document = {"name": host.name, "address": host.address, "hosts": hosts}
     if host.ip != host.address:
@@ -130,7 +146,9 @@ def _identity(cluster: Cluster, host: Host) -> str:
 
 
 def _policy(cluster: Cluster) -> str:
-    """The settings that release 0.3 would refuse in the file of settings."""
+    """Return the text of policy.json. These settings have their own file because release 0.3 rejects them in
+    settings.json.
+    """
     declared = cluster.settings(Ingress)
     document = {
         "trusted_proxies": declared.trusted_proxies,
@@ -143,7 +161,11 @@ def _policy(cluster: Cluster) -> str:
 
 
 def _login(cluster: Cluster, host: Host) -> str:
-    """Only a secured cluster has logins with limited rights."""
+    """Return the `user:password` with which the controller logs in to Marathon, or "" if it needs none.
+
+    In a secured cluster, each ingress host has an account with limited rights. Elsewhere, it uses Marathon's
+    `http_credentials`.
+    """
     if cluster.vault and logins.flags(cluster, Role.MARATHON):
         name = ingress_principal(host.name)
         return f"{name}:{cluster.vault.derived_passwords(name)[0]}"
@@ -151,12 +173,14 @@ def _login(cluster: Cluster, host: Host) -> str:
 
 
 def can_run_haproxy(facts: Facts) -> bool:
+    """Return whether the host has systemd, and an OS release that is not known to lack HAProxy 2.4."""
     release = re.match(r"\d+", facts.os_version)
     oldest = _OLDEST.get("redhat" if facts.family == "redhat" else facts.os_id, 0)
     return facts.init == "systemd" and not (release and int(release[0]) < oldest)
 
 
 def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
+    """Yield a problem if the host's OS is too old for the ingress, or if it runs a Marathon that is not mesosctl's."""
     if host.has(Role.INGRESS) and not can_run_haproxy(facts):
         yield Problem(
             "ingress-system",

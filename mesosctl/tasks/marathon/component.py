@@ -1,4 +1,9 @@
-"""Marathon as a component: its place in the cluster, and how each instance reports whether it leads."""
+"""Describes Marathon to commands that handle all services alike, such as `mesosctl status`, `doctor` and `reset`.
+
+Most of this module serves `status`. It builds the shell code that queries the Marathon on one host, parses the output
+into a `MarathonState`, and combines the states of all hosts into a `MarathonHealth`. `COMPONENT`, at the end, is what
+the commands use.
+"""
 
 from __future__ import annotations
 
@@ -29,26 +34,29 @@ from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, ask
 
 _APPS = ("service.mesosphere.marathon.app.count", "marathon.apps.active.gauge")
 _TASKS = ("service.mesosphere.marathon.task.running.count", "marathon.instances.running.gauge")
-"""The names of metrics before Marathon 1.7, and since."""
+"""`_APPS` and `_TASKS` each have the name of a metric before Marathon 1.7, and its name since then."""
 
 
 @frozen(kw_only=True)
 class MarathonState:
-    """The state of a Marathon, as it reports it."""
+    """What the Marathon on one host reports about itself."""
 
     standing: str
     """`leader`, `follower`, or "" if it knows no leader."""
     apps: int = 0
-    """Only the leader knows this and the following numbers."""
+    """The number of apps. Only the leader reports this field and the following ones."""
     tasks: int = 0
-    """Tasks that are running."""
+    """The number of running tasks."""
     troubled: tuple[Diagnosis, ...] = ()
     """Apps and pods that are failing, waiting or unhealthy."""
     set_aside: tuple[Problem, ...] = ()
-    """Stored items that it cannot act on."""
+    """A problem for each stored item that Marathon has set aside, because it cannot act on it."""
     held_apps: tuple[HeldApp, ...] | None = None
-    """Apps and pods that a restore keeps stopped. None if Marathon does not tell them from those of a backup."""
+    """Apps and pods that are kept stopped since a backup was restored. None if this Marathon is too old to list
+    them.
+    """
     blocked_jobs: tuple[BlockedJob, ...] = ()
+    """Jobs that miss their runs because of an unreachable agent."""
 
     @property
     def state(self) -> RoleState:
@@ -57,24 +65,23 @@ class MarathonState:
 
 @frozen(kw_only=True)
 class Marathons:
-    """The verdict on Marathon."""
+    """The health of Marathon in the whole cluster."""
 
     leaders: tuple[str, ...]
-    """One, if all is well."""
+    """The hosts that claim to lead. There is exactly one if all is well."""
     followers: tuple[str, ...]
     missing: tuple[str, ...]
     """Hosts that know no leader, or did not respond."""
     address: str
-    """Address of the leader's API and page, "" if there is no leader."""
+    """The URL of the leader's API and web UI, or "" if there is no leader."""
     apps: int
     tasks: int
     subscribed: bool | None = None
-    """Whether Marathon's framework is subscribed to the leading master, without which no task starts; None if
-    unknown."""
+    """Whether Marathon is subscribed to the leading master, or None if that is unknown. Otherwise no task can start."""
     troubled: tuple[Diagnosis, ...] = ()
     """Apps and pods that are failing, waiting or unhealthy. They do not make Marathon unhealthy."""
     held_apps: tuple[HeldApp, ...] | None = None
-    """As the leader reports them, like `blocked_jobs`."""
+    """This field and `blocked_jobs` are copied from the leader's `MarathonState`."""
     blocked_jobs: tuple[BlockedJob, ...] = ()
 
     @property
@@ -82,6 +89,7 @@ class Marathons:
         return len(self.leaders) == 1 and not self.missing and self.subscribed is not False
 
     def describe(self, unasked: frozenset[str]) -> Description:
+        """Return Marathon's line in the summary of `status`. `unasked` are the hosts that did not respond."""
         if not self.leaders:
             return leaderless(self.missing, unasked)
         standbys = following(len(self.followers), len(self.followers) + len(self.missing), "standby")
@@ -95,7 +103,11 @@ class Marathons:
 
 
 def ask(cluster: Cluster, host: Host) -> str:
-    """Only the leading Marathon knows apps and tasks."""
+    """Return shell code that prints whether the host's Marathon leads.
+
+    On the leader, which alone knows the apps and tasks, it also prints their numbers, the diagnoses of apps in trouble,
+    and the items that are set aside.
+    """
     return f"""\
 _standing=$({service.standing(cluster, host)})
 tell marathon "$_standing"
@@ -109,6 +121,7 @@ fi
 
 
 def read(answer: PrintedValues) -> MarathonState:
+    """Return the state of a host's Marathon, from the output of `build_status_script`."""
     metrics = answer.metrics()
     apps, tasks = (int(max(metrics.get(name, 0) for name in names)) for names in (_APPS, _TASKS))
     return MarathonState(
@@ -123,6 +136,7 @@ def read(answer: PrintedValues) -> MarathonState:
 
 
 def _repair(item: SetAside) -> str:
+    """Return the advice for a stored item that Marathon cannot act on."""
     if item.kind == "record":
         return f"restore a backup, or delete it as an admin: DELETE /v2/set-aside?record={quote(item.id)} on Marathon"
     if item.kind == "job":
@@ -131,7 +145,7 @@ def _repair(item: SetAside) -> str:
 
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Marathons | None:
-    """The verdict on Marathon; None if there is none, or if not all of them were asked."""
+    """Return Marathon's health in the cluster, or None if it has no hosts or not all of them were queried."""
     statuses = asked(cluster, Role.MARATHON, hosts)
     if not statuses:
         return None
@@ -165,14 +179,16 @@ def _document_workloads(state: MarathonState | Marathons) -> dict[str, object]:
 
 
 def _frameworks(hosts: Sequence[HostStatus]) -> tuple[str, ...] | None:
-    """Names of the frameworks that are subscribed to the leading master; None if that is unknown."""
+    """Return the names of the frameworks that are subscribed to the leading master, or None if that is unknown."""
     states = [host.standings.get(Role.MASTER) for host in hosts]
     known = [state.subscribed for state in states if isinstance(state, MasterState) and state.state.leads]
     return known[0] if len(known) == 1 else None
 
 
 def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Files and links in every folder that Marathon has used on the host."""
+    """Return the files and links that `reset` must remove, for every home directory that Marathon has had on the
+    host.
+    """
     leftovers: list[Resource] = []
     for home in dict.fromkeys((*facts.mesos.homes, cluster.marathon.home)):
         before = replace(cluster, marathon=replace(cluster.marathon, home=home))
@@ -182,7 +198,10 @@ def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _open_to_all(cluster: Cluster, host: Host) -> str:
-    """Apps can run as any user."""
+    """Return what anyone can do through this Marathon without a password, or "" if it requires one.
+
+    Apps can run as any user, so an open Marathon lets anyone run commands as root.
+    """
     return "" if "http_credentials" in marathon_flags(cluster, host) else RUN_COMMANDS
 
 

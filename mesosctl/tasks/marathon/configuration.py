@@ -1,9 +1,12 @@
-"""The guide's chapter "Marathon": a start script with the native library and the flags, and the unit that runs it.
+"""Writes Marathon's start script, its credentials, and the systemd unit or init script that runs it.
 
-The guide inserts lines into `bin/start`, which belongs to Marathon and is replaced by the next release. The same is
-achieved from outside: `bin/start-marathon` sets the variables and calls `bin/start` with the flags, whether that is
-Apache's Marathon or the bundled one. Credentials go through the environment (`MARATHON_X` is `--x`), where the process
-list does not show them. `flags` decides the values.
+The install guide's chapter "Marathon" inserts the path of the native library and the flags into `bin/start`. But that
+file belongs to Marathon, and the next release replaces it. So mesosctl writes a wrapper, `bin/start-marathon`, which
+sets the variables and calls `bin/start` with the flags. This works for both Apache's Marathon and the "bundled" one of
+mesosctl's own runtime.
+
+The module `flags` decides the values. Credentials are passed in the environment (`MARATHON_X` stands for `--x`), so
+that the process list does not show them.
 """
 
 from __future__ import annotations
@@ -32,11 +35,13 @@ TITLE = "Marathon"
 NAME = "marathon"
 """The name of Marathon's service."""
 TEMPLATES = "/usr/local/marathon"
+"""The folder of Marathon's templates, within `mesosctl/templates`."""
 UNIT = f"/etc/systemd/system/{NAME}.service"
 INIT_SCRIPT = f"/etc/init.d/{NAME}"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the files that configure Marathon on a host, or their removal if the host does not have the role."""
     if not host.has(Role.MARATHON):
         return _retired_marathon(cluster, host, facts)
 
@@ -54,7 +59,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _separate_secrets(cluster: Cluster, flags: Mapping[str, str]) -> tuple[dict[str, str], dict[str, str]]:
-    """The flags that may stand on the command line, and the others as variables."""
+    """Split the flags into those that may appear on the command line, and environment variables for the secret ones."""
     secret_flags = set(MARATHON_SECRETS)
     if cluster.zookeeper.credentials:
         secret_flags |= {"master", "zk"}  # their URLs contain the login
@@ -65,16 +70,18 @@ def _separate_secrets(cluster: Cluster, flags: Mapping[str, str]) -> tuple[dict[
 
 
 def _tls_variables(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str]:
-    """How Marathon connects to the masters and to ZooKeeper."""
+    """Return the environment variables with Marathon's TLS settings for the masters and for ZooKeeper."""
     variables = mesos_security.variables(cluster, configuration_directory(cluster))
-    if runs_bundled(cluster, host, facts):  # also with Apache Mesos
+    # The bundled Marathon gets these even if the cluster's Mesos is Apache's.
+    if runs_bundled(cluster, host, facts):
         variables |= zookeeper_tls.client_variables(cluster)
     return variables
 
 
 def _start_script(cluster: Cluster, arguments: Mapping[str, str], *, has_variables: bool, is_bundled: bool) -> File:
-    # The template names the guide's flags. The others keep their order around them, because a script that changes
-    # restarts Marathon.
+    """Return `bin/start-marathon`. `has_variables` says whether it must load the file of credentials."""
+    # The template has fixed places for the flags that the install guide uses. The other flags must keep their order
+    # around those, because any change to the script restarts Marathon.
     leading, further = split_at(arguments, "master", "zk", "hostname")
 
     content = render(
@@ -92,6 +99,7 @@ def _start_script(cluster: Cluster, arguments: Mapping[str, str], *, has_variabl
 
 
 def _credentials(cluster: Cluster, variables: Mapping[str, str]) -> Resource:
+    """Return the file with Marathon's secret environment variables, or its removal if there are none."""
     path = credentials_file(cluster)
     if not variables:
         return FileReverted(path=path, notify=(NAME,))
@@ -101,7 +109,10 @@ def _credentials(cluster: Cluster, variables: Mapping[str, str]) -> Resource:
 
 
 def _keystore(cluster: Cluster, host: Host) -> Resource:
-    """The certificate of a secured cluster's Marathon. A keystore is binary, so it cannot be a `File`."""
+    """Return the resource that installs the keystore with Marathon's certificate, or removes it if none is needed.
+
+    Only a secured cluster has one. A keystore is binary and a `File` holds text, so a command writes it.
+    """
     path = cluster.marathon.keystore
     certified = cluster.vault.hosts.get(host.name) if cluster.vault else None
     uses_our_keystore = cluster.marathon.flags.get("ssl_keystore_path") == path
@@ -125,6 +136,7 @@ def _keystore(cluster: Cluster, host: Host) -> Resource:
 
 
 def _service_file(cluster: Cluster, facts: Facts) -> File:
+    """Return Marathon's systemd unit, or its init script on a host without systemd."""
     start, nofile = _start_script_path(cluster), cluster.limits.nofile
 
     if facts.init == "systemd":
@@ -137,7 +149,7 @@ def _service_file(cluster: Cluster, facts: Facts) -> File:
 
 
 def _retired_marathon(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Removes Marathon from a host that no longer has the role."""
+    """Return the resources that remove Marathon from a host that no longer has the role."""
     service_file = UNIT if facts.init == "systemd" else INIT_SCRIPT
     paths = (service_file, _start_script_path(cluster), credentials_file(cluster), cluster.marathon.keystore)
     return [
@@ -152,10 +164,10 @@ def _start_script_path(cluster: Cluster) -> str:
 
 
 def credentials_file(cluster: Cluster) -> str:
-    """The variables with credentials in them, on hosts whose Marathon has any."""
+    """Return the path of the file with Marathon's secret environment variables. It exists only if there are any."""
     return f"{cluster.marathon.home}/conf/credentials.env"
 
 
 def log_file(cluster: Cluster) -> str:
-    """Marathon's log file on hosts without a journal."""
+    """Return the path of Marathon's log file, which is used on hosts without a systemd journal."""
     return f"{cluster.mesos.log_dir}/{NAME}.log"

@@ -1,4 +1,9 @@
-"""The diagnoses of apps and pods in `status` and `doctor`. Apache's Marathon has none."""
+"""Parses Marathon's response to `/v2/diagnoses`, for `mesosctl status` and `doctor`.
+
+A diagnosis explains why an app or pod is failing, waiting or unhealthy. Only the Marathon of mesosctl's own runtime has
+this endpoint; Apache's does not. The response is fetched on the host, and arrives here "packed": compressed, and
+encoded as one word of base64.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +19,16 @@ from mesosctl.tasks.common.local_http import unpacked
 
 
 def read(word: str) -> tuple[Diagnosis, ...]:
-    """The diagnoses in a `packed` answer."""
+    """Return the diagnoses in a packed response."""
     listed = unpacked(word).get("diagnoses") or ()
     return tuple(_decoded(entry) for entry in listed if isinstance(entry, dict) and entry.get("status"))
 
 
 def read_held_apps(word: str) -> tuple[HeldApp, ...] | None:
-    """Return the apps that a restore holds stopped, from the same answer. None before 0.7, which does not list them."""
+    """Return the apps that are kept stopped since a backup was restored, from a packed response.
+
+    Returns None for releases before 0.7, which do not list them.
+    """
     try:
         return msgspec.convert(unpacked(word).get("heldApps"), tuple[HeldApp, ...])
     except msgspec.ValidationError:
@@ -28,7 +36,7 @@ def read_held_apps(word: str) -> tuple[HeldApp, ...] | None:
 
 
 def read_blocked_jobs(word: str) -> tuple[BlockedJob, ...]:
-    """Return the jobs that miss their runs because of an unreachable agent, from the same answer."""
+    """Return the jobs that miss their runs because of an unreachable agent, from a packed response."""
     try:
         return msgspec.convert(unpacked(word).get("blockedJobs", ()), tuple[BlockedJob, ...])
     except msgspec.ValidationError:
@@ -36,7 +44,7 @@ def read_blocked_jobs(word: str) -> tuple[BlockedJob, ...]:
 
 
 def documents(diagnoses: Iterable[Diagnosis]) -> list[dict[str, Any]]:
-    """The diagnoses as the two commands print them for programs."""
+    """Return the diagnoses in the form that they have in the JSON output of `status` and `doctor`."""
     return [
         {
             "id": app.id,
@@ -53,6 +61,7 @@ def documents(diagnoses: Iterable[Diagnosis]) -> list[dict[str, Any]]:
 
 
 def _decoded(entry: dict[str, Any]) -> Diagnosis:
+    """Convert one entry of the response to a `Diagnosis` that is safe to print."""
     try:
         diagnosis = msgspec.convert(entry, Diagnosis)
     except msgspec.ValidationError:  # details in another release's form must not hide that the app is in trouble

@@ -1,4 +1,9 @@
-"""The flags of a host's Marathon. `configuration` writes them into the start script. A switch has the value ""."""
+"""Decides the command-line flags of the Marathon on a host.
+
+The module `configuration` writes them into Marathon's start script. Flags are dicts from name to value, in which a flag
+that takes no value has the value "". A host runs either Apache's Marathon or the "bundled" one of mesosctl's own
+runtime, and some flags depend on which.
+"""
 
 from __future__ import annotations
 
@@ -14,14 +19,15 @@ from mesosctl.tasks.mesos.python import has_own_marathon, runs_bundled
 
 
 def start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str]:
-    """All flags, for the kind of Marathon that the host runs."""
+    """Return all flags of the host's Marathon, including those that depend on which Marathon it runs."""
     is_bundled = runs_bundled(cluster, host, facts)
     flags = task_user.marathon_flags(cluster, bundled=is_bundled)
     flags |= patience.marathon_flags(bundled=is_bundled)
     flags |= limit_flags(cluster.marathon.limits)
     flags |= marathon_flags(cluster, host)
 
-    # The operator's own Marathon would not start with a flag or a feature that it does not know.
+    # A Marathon that the operator has installed would not start with a flag or a feature that it does not know. So drop
+    # these two flags, unless the inventory sets them explicitly.
     if has_own_marathon(cluster, host, facts):
         if "secret_keys" not in cluster.marathon.flags:
             flags.pop("secret_keys", None)
@@ -34,10 +40,11 @@ def start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str]:
 
 
 def marathon_flags(cluster: Cluster, host: Host) -> dict[str, str]:
-    """The flags that follow from the inventory alone; its `marathon.flags` take precedence."""
+    """Return the flags that follow from the inventory alone. Those in its `marathon.flags` override the others."""
     flags = {
         "master": zookeeper_url(cluster, cluster.mesos.zk_path) or first_master(cluster),
-        "zk": zookeeper_url(cluster, cluster.marathon.zk_path),  # without ZooKeeper it keeps its state elsewhere
+        # Without ZooKeeper, this is empty, and Marathon keeps its state elsewhere.
+        "zk": zookeeper_url(cluster, cluster.marathon.zk_path),
         "hostname": host.address,
         "http_port": str(cluster.marathon.port),
         **browser_flags(cluster),

@@ -1,4 +1,9 @@
-"""Questions to Apache's masters, which keep Marathon's principal for as long as they know its framework."""
+"""Helps to change Marathon's principal, the name with which it authenticates to the Mesos masters.
+
+The masters of Apache Mesos remember a framework's principal for as long as they know the framework, and refuse it under
+any other. This module detects that the principal changes, and builds the commands that make a master forget the old one
+and that wait for Marathon to register again. `operations/parts/principal.py` runs them in the right order.
+"""
 
 from __future__ import annotations
 
@@ -15,32 +20,36 @@ from mesosctl.templates.filters import sh
 
 FLAG = "mesos_authentication_principal"
 WAIT = 120
-"""Seconds until Marathon is registered."""
+"""How many seconds to wait for Marathon to register."""
 _FRAMEWORKS = (
     r"""sed -e 's/"completed_frameworks"/\n&/' -e 's/{"id":"/\n&/g' | """
     """sed '/^"completed_frameworks"/,$d' | grep '"failover_timeout"'"""
 )
-"""A line for each framework of an answer to `/frameworks`, without its tasks."""
+"""A shell filter that turns a master's response to `/frameworks` into one line per framework, without its tasks."""
 
 
 def declared(cluster: Cluster) -> str:
-    """The principal of the cluster's Marathons, "" for none."""
+    """Return the principal that the inventory gives to Marathon, or "" if it gives none."""
     hosts = cluster.with_role(Role.MARATHON)
     return marathon_flags(cluster, hosts[0]).get(FLAG, "") if hosts else ""
 
 
 def former(cluster: Cluster, facts: Mapping[str, Facts]) -> str | None:
-    """The principal of a Marathon that has run with another than the declared one ("" for none); None if none has."""
+    """Return a principal that a Marathon has run with and that differs from the declared one, or None.
+
+    The result is "" if that Marathon ran without a principal.
+    """
     marathons = (facts[host.name].mesos.marathon for host in cluster.with_role(Role.MARATHON) if host.name in facts)
     principals = {marathon.flags.get(FLAG, "") for marathon in marathons if marathon and marathon.started}
     return min(principals - {declared(cluster)}, default=None)
 
 
 def forgotten(cluster: Cluster, host: Host, facts: Facts) -> Command:
-    """The host's master does not know Marathon by another principal alone.
+    """Return the command that restarts the host's master if it knows Marathon only under an old principal.
 
-    Only the leading master knows frameworks, and it forgets them when it restarts. Another Marathon, run by this one,
-    may have its name.
+    Only the leading master knows frameworks, and it forgets them when it restarts. One framework with Marathon's name
+    and the declared principal is enough to pass the check, because a second Marathon, run as an app of the first, may
+    have the same name.
     """
     return Command(
         name=f"removal of Marathon's old principal from {mesos_service.MASTER}",
@@ -51,7 +60,10 @@ def forgotten(cluster: Cluster, host: Host, facts: Facts) -> Command:
 
 
 def registered(cluster: Cluster, host: Host) -> Command:
-    """The host's master follows another one, or Marathon is registered with it."""
+    """Return the command that waits until Marathon is registered with the host's master, under the declared principal.
+
+    It succeeds at once on a master that is not the leader.
+    """
     follows = f'[ "$({mesos_service.standing(cluster, host)})" = follower ]'
     check = f"""{follows} || {_marathons(cluster, host)} | {_by_principal(cluster)} | grep -q '"connected":true'"""
     return Command(
@@ -62,12 +74,15 @@ def registered(cluster: Cluster, host: Host) -> Command:
 
 
 def _marathons(cluster: Cluster, host: Host) -> str:
+    """Return a shell command that prints a line for each framework with Marathon's name that the host's master
+    knows.
+    """
     name = f'"name":{json.dumps(framework(cluster))}'
     return f"{mesos_service.frameworks(cluster, host)} | {_FRAMEWORKS} | grep -F {sh(name)}"
 
 
 def _by_principal(cluster: Cluster) -> str:
-    """A filter for frameworks that have the declared principal."""
+    """Return a shell filter that keeps the lines of frameworks with the declared principal."""
     if principal := declared(cluster):
         wanted = f'"principal":{json.dumps(principal)}'
         return f"grep -F {sh(wanted)}"

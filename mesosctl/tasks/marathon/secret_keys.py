@@ -1,4 +1,8 @@
-"""The file of Marathon's `--secret_keys`. Marathon reads it for each use, so a change restarts nothing."""
+"""Manages the file with the keys that Marathon uses to encrypt the secrets of apps (`--secret_keys`).
+
+Marathon reads the file each time it needs a key, so a change restarts nothing. The control machine, where mesosctl
+runs, keeps a copy of the keys in `cluster.secret_keys`.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,11 @@ def flags(cluster: Cluster) -> dict[str, str]:
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """A host gives up its keys only with its Marathon, and only if the control machine has them."""
+    """Return the file of keys for a Marathon host, or its removal from a host that no longer has that role.
+
+    Keys are only ever added to the file. It is removed only together with Marathon, and only if the control machine has
+    all its keys.
+    """
     present = facts.mesos.secret_keys
     if not host.has(Role.MARATHON):
         return [FileReverted(path=_path(cluster))] if present and set(present) <= set(cluster.secret_keys) else []

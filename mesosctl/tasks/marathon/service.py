@@ -1,6 +1,8 @@
-"""Marathon's service: enabled by `bootstrap`, started by `start-cluster`, and queried over its own HTTP API.
+"""Declares Marathon's system service, and builds the shell commands that query Marathon on its own host.
 
-Endpoints: `/v2/leader` and `/metrics` of Marathon's documentation (docs/docs/rest-api, docs/docs/metrics.md).
+`mesosctl bootstrap` enables the service, and `mesosctl start-cluster` starts it. The queries tell a restart when
+Marathon is ready, and provide the data for `mesosctl status`. The endpoints `/v2/leader` and `/metrics` are described
+in Marathon's documentation (docs/docs/rest-api and docs/docs/metrics.md).
 """
 
 from __future__ import annotations
@@ -20,11 +22,12 @@ from mesosctl.templates.filters import sh
 TITLE = "Marathon's service"
 
 READY_TIMEOUT = 300
-"""Seconds until one Marathon leads and this one knows which."""
+"""How many seconds a started Marathon may take until it knows a leader."""
 _CREDENTIAL = basic('"$MARATHON_HTTP_CREDENTIALS"')
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return Marathon's service, and the removal of old releases that are no longer in use."""
     if not host.has(Role.MARATHON):
         return []
 
@@ -43,8 +46,11 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def standing(cluster: Cluster, host: Host) -> str:
-    """A sh command that prints the state of the host's Marathon, `leader` or `follower`, or nothing if it knows no
-    leader: followers forward the request."""
+    """Return a shell command that prints whether the host's Marathon is the `leader` or a `follower`.
+
+    It prints nothing if that Marathon knows no leader. Followers forward the request to the leader, so the command
+    compares the leader's address in the response with the host's own.
+    """
     own = re.escape(_advertised(cluster, host))
     say_leader = rf's|.*"leader" *: *"{own}".*|leader|p;t'
     say_follower = 's|.*"leader" *: *"[^"].*|follower|p'
@@ -52,37 +58,39 @@ def standing(cluster: Cluster, host: Host) -> str:
 
 
 def metrics(cluster: Cluster, host: Host) -> str:
-    """A sh command that prints the answer of the host's Marathon to `/metrics`."""
+    """Return a shell command that prints the metrics of the host's Marathon."""
     return get_path(cluster, host, "/metrics")
 
 
 def troubled(cluster: Cluster, host: Host) -> str:
-    """A sh command that prints the diagnoses of the apps and pods that are in trouble."""
-    before_0_4 = "status=failing&status=waiting&status=unhealthy"  # those releases ignore `troubled`
+    """Return a shell command that prints the diagnoses of the apps and pods that are in trouble."""
+    # Releases before 0.4 ignore `troubled`, and need the statuses listed.
+    before_0_4 = "status=failing&status=waiting&status=unhealthy"
     return get_path(cluster, host, f"/v2/diagnoses?troubled=true&{before_0_4}")
 
 
 def set_aside_items(cluster: Cluster, host: Host) -> str:
-    """A sh command that prints the stored items that Marathon cannot act on."""
+    """Return a shell command that prints the stored items that Marathon has set aside because it cannot act on them."""
     return get_path(cluster, host, "/v2/set-aside")
 
 
 def address(cluster: Cluster, host: Host) -> str:
-    """The URL of a host's Marathon for clients and browsers."""
+    """Return the URL at which clients and browsers reach a host's Marathon."""
     return f"{'https' if cluster.marathon.https_only else 'http'}://{_advertised(cluster, host)}"
 
 
 def framework(cluster: Cluster) -> str:
-    """The name that Marathon registers with."""
+    """Return the name under which Marathon registers with the Mesos masters."""
     return cluster.marathon.flags.get("framework_name", NAME)
 
 
 def _advertised(cluster: Cluster, host: Host) -> str:
+    """Return the `host:port` by which this Marathon identifies itself."""
     return endpoint(marathon_flags(cluster, host)["hostname"], cluster.marathon.client_port)
 
 
 def get_path(cluster: Cluster, host: Host, path: str) -> str:
-    """A sh command that prints the answer of the host's Marathon to a GET."""
+    """Return a shell command that sends a GET request to the host's Marathon, and prints the response."""
     flags, tls = cluster.marathon.flags, cluster.marathon.https_only
     file = sh(credentials_file(cluster))
     return get(

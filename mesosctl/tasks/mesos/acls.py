@@ -1,7 +1,11 @@
-"""The access control lists of masters and agents ("Authorization" of Apache Mesos' documentation).
+"""Builds acls.json, the access control lists (ACLs) of the Mesos masters and agents.
 
-Those of the inventory take precedence. Without them, Apache Mesos gets lists that come as close to the kinds of
-`logins` as it allows. The first rule that matches decides; objects of the type NONE deny.
+ACLs that the inventory gives take precedence. Without them, a secured cluster with Apache Mesos gets generated ones.
+They approximate the kinds of accounts in the module `logins`: an agent's principal must not act as a framework, a
+framework's must not act as an agent, and neither may administer the cluster.
+
+The format is described under "Authorization" in the documentation of Apache Mesos. The first rule that matches decides,
+and a rule whose object has the type NONE denies the action.
 """
 
 from __future__ import annotations
@@ -43,21 +47,27 @@ _OF_ADMINISTRATORS = {
     "view_frameworks": "users",
     "view_tasks": "users",
 }
-"""Actions, with the name of their objects. Those on containers are missing, because agents do not know the principals
-that are limited."""
+"""Each of these three tables maps the actions of one kind of account to the ACL field that holds their objects.
+
+Actions on containers are missing. Agents authorize those, and they do not know the restricted principals anyway.
+"""
 _DENIED = {"agent": _OF_ADMINISTRATORS | _OF_FRAMEWORKS, "framework": _OF_ADMINISTRATORS | _OF_AGENTS}
+"""The actions that are denied to each kind of account."""
 
 
 @once_per_cluster
 def content(cluster: Cluster) -> str:
-    """The text of acls.json; "" if there is none."""
+    """Return the text of acls.json, or "" if the cluster needs no such file."""
     granted = cluster.mesos.authentication
     if not granted:
         return ""
+
+    # mesosctl's own runtime enforces the kinds of accounts itself, and needs no generated ACLs.
     if logins.are_used(cluster):
         return _with_metrics(granted.acls) if granted.acls else ""
     if granted.acls or not cluster.vault:
         return granted.acls or ""
+
     lists: dict[str, list[dict[str, Any]]] = {}
     for principal in granted.credentials:
         for action, objects in _DENIED.get(logins.kind_of(cluster, principal), {}).items():
@@ -66,7 +76,10 @@ def content(cluster: Cluster) -> str:
 
 
 def _with_metrics(text: str) -> str:
-    """The inventory's lists cannot know the principal that reads metrics."""
+    """Return the inventory's ACLs with a rule added that lets mesosctl's metrics account read the metrics.
+
+    mesosctl creates that account itself, so the operator's ACLs do not cover it.
+    """
     lists = json.loads(text)
     rule = {"principals": {"values": [METRICS]}, "paths": {"values": ["/metrics/snapshot"]}}
     return json.dumps({**lists, "get_endpoints": [rule, *lists.get("get_endpoints", ())]}, indent=2) + "\n"

@@ -1,4 +1,8 @@
-"""The agents: their service, and whether they are registered with the leading master."""
+"""Starts the Mesos agents, and describes them to commands such as `mesosctl status`, `doctor` and `reset`.
+
+Most of this module serves `status`. It builds the shell code that examines the agent on one host, parses the output
+into an `AgentState`, and derives problems from that. `COMPONENT`, at the end, is what the commands use.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,8 @@ TOO_SMALL = "agent-too-small"
 DOCKER_STOPPED = "docker-stopped"
 STRAY_CONTAINER = "stray-container"
 
-# A running unit has the second link, so systemd is rarely asked. An active socket starts the engine on demand.
+# Reports `docker_stopped` if Docker's unit is enabled but not active. A running unit has an `invocation:` link, so
+# systemctl is rarely needed. An active socket counts as running, because it starts the engine on demand.
 _ASK_DOCKER = """\
 [ ! -f /etc/systemd/system/multi-user.target.wants/docker.service ] || [ ! -d /run/systemd/system ] ||
 	[ -L /run/systemd/units/invocation:docker.service ] ||
@@ -39,17 +44,18 @@ _ASK_DOCKER = """\
 
 @frozen()
 class AgentState:
-    """An agent, as it and the leading master say."""
+    """What `status` has found out about the agent on one host."""
 
     registered: bool
-    """With the leading master."""
+    """Whether the agent is registered with the leading master."""
     set_aside: tuple[SetAside, ...] = ()
+    """Volumes and resources that the agent has set aside, because it cannot provide them."""
     unmounted: tuple[str, ...] = ()
-    """Its MOUNT disks at which no file system is mounted."""
+    """The paths of its MOUNT disks at which no file system is mounted."""
     docker_stopped: bool = False
-    """It accepts containers, and the engine that mesosctl has enabled is not running."""
+    """Whether the agent accepts Docker tasks while the host's Docker engine is enabled but not running."""
     stray_containers: tuple[str, ...] = ()
-    """Its Docker containers that keep running although their tasks have ended."""
+    """The agent's Docker containers that keep running although their tasks have ended."""
 
     @property
     def state(self) -> RoleState:
@@ -61,7 +67,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _end_tasks(facts: Facts) -> list[Resource]:
-    """End the agent's tasks. They survive a restart of the agent, but a host that loses the role must not keep them."""
+    """Return the resource that stops the agent's tasks when `reset` reverts it. It is never applied.
+
+    Tasks survive the agent's service, but a host that loses the role must not keep them.
+    """
     functions = service.task_functions(facts)
     return [
         Command(
@@ -78,13 +87,16 @@ def _folders_in_use(facts: Facts) -> Folders:
 
 
 def _ask(cluster: Cluster, host: Host) -> str:
+    """Return shell code that prints the values for an `AgentState`, leaving out those that do not apply to the host."""
     question = f"if {service.registered(cluster, host)}; then tell registered yes; fi\n"
     if cluster.can(Capability.SET_ASIDE):
         question += f'tell agent_set_aside "$({packed(service.agent_set_aside(cluster, host))})"\n'
+
     if cluster.docker.source != "none" and "docker" in cluster.agent(host).containerizers:
         question += _ASK_DOCKER
     if containers.fail_with_engine(cluster, host):
         question += f'for _name in $({containers.strays(cluster, host)}); do tell stray_container "$_name"; done\n'
+
     for disk in cluster.agent(host).disks:
         if disk.type is DiskType.MOUNT:
             question += f"mountpoint -q {sh(disk.path)} || tell agent_unmounted {sh(disk.path)}\n"
@@ -102,11 +114,12 @@ def _read(answer: PrintedValues) -> AgentState:
 
 
 def start_docker(hosts: Sequence[str]) -> str:
-    """The advice of both `status` and `doctor` for agents whose engine is not running."""
+    """Return the command that `status` and `doctor` recommend for agents whose Docker engine is not running."""
     return f"mesosctl exec --limit {','.join(hosts[:SHOWN])} -- systemctl start docker"
 
 
 def _problems(state: AgentState) -> Iterator[Problem]:
+    """Yield a problem for each unmounted disk, for containers without a task, and for each item that is set aside."""
     for path in state.unmounted:
         message = f"no file system is mounted at the disk {path}, and the agent does not start without it"
         yield Problem(NOT_MOUNTED, (), message, "mount it, and add it to /etc/fstab", title="a disk is not mounted")
@@ -130,7 +143,10 @@ def _registered(state: AgentState) -> bool:
 
 
 def _open_to_all(cluster: Cluster, host: Host) -> str:
-    """The agent's API can start containers."""
+    """Return what anyone can do through this agent without a password, or "" if its API requires one.
+
+    That API can start containers, so an open agent lets anyone run commands as root.
+    """
     closed = service.is_on(agent_flags(cluster, host), "authenticate_http_readwrite")
     return "" if closed else service.RUN_COMMANDS
 

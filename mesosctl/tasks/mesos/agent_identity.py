@@ -1,9 +1,12 @@
-"""What becomes of an agent that has run when its flags change.
+"""Decides whether a Mesos agent can keep its id and its tasks when its flags change.
 
-It keeps its id and its tasks in `meta/slaves/latest` of its work_dir. The bundled agent takes any change, but a new
-port only without tasks. Apache's agent, and one with a `reconfiguration_policy`, keeps exiting if it has another name,
-port, domain, attributes or resources; `additive` admits additions (src/slave/compatibility.cpp of Apache Mesos).
-Otherwise it must become a new agent, which `safety_checks/agents.py` allows only if that loses nothing.
+An agent stores its id and its tasks under `meta/slaves/latest` in its work_dir. The "bundled" agent of mesosctl's own
+runtime accepts any change of flags, although a new port requires that it has no tasks. Apache's agent is stricter, and
+so is any agent with the flag `reconfiguration_policy`. It exits at every start if its name, port, domain, attributes or
+resources have changed. The policy `additive` allows additions (see src/slave/compatibility.cpp in Apache Mesos).
+
+An agent that cannot accept its new flags must be "renewed": it forgets its id, and registers as a new agent.
+`safety_checks/agents.py` allows that only if nothing is lost.
 """
 
 from __future__ import annotations
@@ -27,10 +30,12 @@ from mesosctl.templates.filters import sh
 
 POLICY = "reconfiguration_policy"
 DETECTED = ("cpus", "mem", "disk", "ports")
-"""Resources that an agent detects if they are not set."""
+"""The resources whose amounts an agent detects itself if its flags do not set them."""
 
 
 class FlagDifference(NamedTuple):
+    """A flag, attribute or resource whose value changes. A value that is not set is ""."""
+
     kind: Literal["flag", "attribute", "resource"]
     name: str
     old: str
@@ -42,17 +47,21 @@ class FlagDifference(NamedTuple):
 
     @property
     def is_grown_disk(self) -> bool:
+        """Whether this is a disk whose size has increased."""
         is_disk = self.kind == "resource" and (self.name == "disk" or bool(offered.disk_path(self.name)))
         return is_disk and _less(self.old, self.new)
 
 
 @dataclass
 class Changes:
+    """The differences between two sets of an agent's flags, grouped by whether the policy `additive` allows them."""
+
     more: list[FlagDifference] = field(default_factory=list)
-    """Differences that `additive` admits."""
+    """Additions and increases, which `additive` allows."""
     unknown: list[FlagDifference] = field(default_factory=list)
-    """Differences that it may admit: only the agent knows one of the values."""
+    """Differences that `additive` may or may not allow. One of the values is detected, so only the agent knows it."""
     other: list[FlagDifference] = field(default_factory=list)
+    """Differences that no policy allows."""
 
     @property
     def all(self) -> list[FlagDifference]:
@@ -60,30 +69,37 @@ class Changes:
 
 
 class Fate(Enum):
+    """What happens to an agent when it gets new flags."""
+
     STAYS = auto()
     """It keeps its id and its tasks."""
     DRAINED = auto()
-    """It keeps its id and its volumes, but running executors would not find it again."""
+    """It keeps its id and its volumes, but must be drained first, because running executors could not reconnect."""
     RENEWED = auto()
     """It becomes a new agent."""
     SEPARATED = auto()
-    """The host is a copy of another, and becomes a new agent without that one's reservations."""
+    """Its host is a clone of another. It becomes a new agent, and drops the reservations that it has copied."""
 
 
 class Reconfiguration(NamedTuple):
+    """The fate of an agent with new flags, and the reason for it in words for the operator."""
+
     fate: Fate
     reason: str = ""
     may_be_additive: bool = False
-    """The policy `additive` may let it stay."""
+    """Whether the agent might keep its id if it had the policy `additive`."""
     former_name: str = ""
-    """Under this name it would keep its id."""
+    """If the agent is renewed because of a new name, the old name, with which it would keep its id."""
 
 
 def reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[str, str]) -> Reconfiguration:
-    """Decide what becomes of a host's agent with these new flags."""
+    """Decide what happens to a host's agent if it gets these flags."""
     before = facts.mesos.agent
+
+    # An agent that has never run in this work_dir has no id to lose.
     if not before or not before.started or before.flags.get("work_dir") != flags["work_dir"]:
         return Reconfiguration(Fate.STAYS)
+
     if original := copied_from(cluster, host, before):
         return Reconfiguration(
             Fate.SEPARATED, f"it has the state of the agent on {original}, as a copy of that host would"
@@ -94,10 +110,13 @@ def reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[s
         return Reconfiguration(Fate.RENEWED, reason, former_name=former_name)
 
     takes_any_change = cluster.can(Capability.RECONFIGURE_AGENTS) and POLICY not in flags
-    if before.rejected:  # the flags in place are not its identity, so a change may be what lets it start again
+    # The agent already refuses to start, so its current flags are not those that it registered with. The change may be
+    # just what lets it start again.
+    if before.rejected:
         if takes_any_change or facts.mesos.tasks or holds_volumes(facts):
             return Reconfiguration(Fate.STAYS)
         return Reconfiguration(Fate.RENEWED, "it does not start with its settings")
+
     if takes_any_change:
         reason = _lost_by_executors(host, before.flags, flags)
         return Reconfiguration(Fate.DRAINED if reason else Fate.STAYS, reason)
@@ -105,16 +124,18 @@ def reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[s
 
 
 def _refused_name(cluster: Cluster, facts: Facts, flags: Mapping[str, str]) -> str:
-    """The name with which the masters know the agent, if they will refuse its id under the new one; otherwise "".
+    """Return the agent's registered name if the masters will refuse its id under the new name, or else "".
 
-    They let an agent with its own login change its name only at the address that it had, which must not be loopback.
+    The masters let an agent with its own credential change its name only if its address stays the same, and is not a
+    loopback address.
     """
     before = facts.mesos.agent.flags if facts.mesos.agent else {}
     known_name = facts.mesos.registered_as
     if not logins.agents_have_own(cluster) or known_name.lower() in ("", flags["hostname"].lower()):
         return ""
 
-    # The flags are ahead of the masters if an earlier run has written them.
+    # An earlier run may have written new flags that the masters have not accepted. The current flags then do not show
+    # the address that the masters know, but the registered name does if it is an IP address.
     is_stuck = known_name != before.get("hostname") and is_address(known_name)
     known_address = known_name if is_stuck else address_in(before)
     has_moved = bool(known_address) and (known_address != address_in(flags) or is_loopback(known_address))
@@ -122,14 +143,15 @@ def _refused_name(cluster: Cluster, facts: Facts, flags: Mapping[str, str]) -> s
 
 
 def address_in(flags: Mapping[str, str]) -> str:
-    """The address that an agent advertises; "" if it finds one itself."""
+    """Return the address that an agent with these flags advertises, or "" if it determines one itself."""
     return flags.get("advertise_ip") or flags.get("ip", "")
 
 
 def _lost_by_executors(host: Host, before: Mapping[str, str], now: Mapping[str, str]) -> str:
-    """The change after which running executors cannot connect to their agent; "" if there is none."""
+    """Describe the change of flags after which running executors could not reconnect to their agent, or return ""."""
     if before.get("port") != now["port"]:
         return f"port: {before.get('port')} -> {now['port']}"
+
     verifies_name = "LIBPROCESS_SSL_CA_FILE" in now and "LIBPROCESS_SSL_VERIFY_IPADD" not in now
     if verifies_name and before.get("hostname") not in (now["hostname"], *host.names_in_cluster):
         return f"the name in its certificate: {before.get('hostname')} -> {now['hostname']}"
@@ -137,10 +159,13 @@ def _lost_by_executors(host: Host, before: Mapping[str, str], now: Mapping[str, 
 
 
 def _by_policy(before: Configured, flags: Mapping[str, str]) -> Reconfiguration:
+    """Decide the fate of an agent that follows Apache's rules, by its `reconfiguration_policy`."""
     changes = compare(before.flags, flags)
     old_role, new_role = before.flags.get("default_role", "*"), flags.get("default_role", "*")
-    if before.runtime == "apache" and old_role != new_role:  # the bundled runtime does not use it
+    # Only Apache's agent uses the default role.
+    if before.runtime == "apache" and old_role != new_role:
         changes.other.append(FlagDifference("flag", "default_role", old_role, new_role))
+
     refused = changes.other if flags.get(POLICY) == "additive" else changes.all
     if not refused:
         return Reconfiguration(Fate.STAYS)
@@ -148,10 +173,14 @@ def _by_policy(before: Configured, flags: Mapping[str, str]) -> Reconfiguration:
 
 
 def renewal(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[str, str]) -> list[Resource]:
-    """Make the agent forget its id, if it must. This comes before the new flags, with which it could start any time."""
+    """Return the command that makes the agent forget its id, or nothing if it can keep the id.
+
+    The command must run before the new flags are written, because the agent could start with them at any time.
+    """
     fate = reconfiguration(cluster, host, facts, flags).fate
     if fate not in (Fate.RENEWED, Fate.SEPARATED):
         return []
+
     meta = sh(f"{flags['work_dir']}/meta")
     forget = f"rm -f {meta}/slaves/latest"
     if fate is Fate.SEPARATED:
@@ -164,21 +193,27 @@ def renewal(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[str, str]
 
 
 def holds_volumes(facts: Facts) -> bool:
+    """Return whether the host's agent has persistent volumes, or reservations on its data disks."""
     return bool(facts.mesos.volumes or reserved_disks(facts))
 
 
 def reserved_disks(facts: Facts) -> list[str]:
-    """The data disks on which the host's agent has a volume or a reservation."""
+    """Return the paths of the data disks on which the host's agent has a volume or a reservation."""
     if (agent := facts.mesos.agent) is None:
         return []
+
     disks, paths = offered.disk_paths(agent.flags.get("resources", "")), facts.mesos.reserved_paths
     if agent.runtime == "bundled":
         return [disk for disk in disks if disk in paths]
-    return [disk for disk in disks if any(disk in path for path in paths)]  # protobuf puts bytes around a path
+    # Apache's agent stores protobuf, so the extracted paths have extra bytes around them.
+    return [disk for disk in disks if any(disk in path for path in paths)]
 
 
 def copied_from(cluster: Cluster, host: Host, agent: Configured) -> str:
-    """The other agent of the inventory that this one is configured as; "" if it is itself."""
+    """Return the name of the host from which this one seems to be cloned, or "".
+
+    That is the case if the agent's current configuration has the host name of another agent in the inventory.
+    """
     hostname = agent.flags.get("hostname")
     if hostname == agent_hostname(cluster, host):
         return ""
@@ -187,20 +222,21 @@ def copied_from(cluster: Cluster, host: Host, agent: Configured) -> str:
 
 
 def compare(before: Mapping[str, str], now: Mapping[str, str]) -> Changes:
-    """Compare two sets of an agent's flags."""
+    """Return the differences between an agent's old and new flags, as far as they are part of its identity."""
     changes = Changes()
     for name in ("hostname", "port", "domain"):
         old, new = (" ".join(flags.get(name, "").split()) for flags in (before, now))
         if old != new:
             group = changes.more if name == "domain" and not old else changes.other
             group.append(FlagDifference("flag", name, old, new))
+
     _compare_items("attribute", before.get("attributes", ""), now.get("attributes", ""), changes)
     _compare_items("resource", before.get("resources", ""), now.get("resources", ""), changes)
     return changes
 
 
 def _compare_items(kind: Literal["attribute", "resource"], before: str, now: str, changes: Changes) -> None:
-    """Add the differences between two values of `--attributes` or `--resources`."""
+    """Add to `changes` the differences between the old and the new value of `--attributes` or `--resources`."""
     old_items, new_items = offered.amounts(before), offered.amounts(now)
     is_resource = kind == "resource"
     for name in dict.fromkeys((*old_items, *new_items)):
@@ -217,11 +253,16 @@ def _compare_items(kind: Literal["attribute", "resource"], before: str, now: str
 
 
 def excess(held: Sequence[str], amount: str) -> str:
-    """What these values of a resource need if `amount` does not cover them: their sum, or the parts outside it."""
+    """Describe what tasks and reservations hold of a resource if the new `amount` would not cover it, or return "".
+
+    `held` has their amounts. For a scalar resource, the result is the sum of those. For ranges and sets, it lists the
+    items that are not in `amount`.
+    """
     numbers = [number for number in map(_number, held) if number is not None]
     if numbers:
         total = round(sum(numbers), 3)
         return f"{total:.12g}" if total > (_number(amount) or 0) else ""
+
     ranges = _ranges(amount)
     ports = {port for value in held for begin, end in _ranges(value) for port in range(begin, end + 1)}
     outside = [str(port) for port in sorted(ports) if not any(low <= port <= high for low, high in ranges)]
@@ -230,7 +271,7 @@ def excess(held: Sequence[str], amount: str) -> str:
 
 
 def _less(old: str, new: str) -> bool:
-    """Whether a number has grown, or a set has gained members."""
+    """Return whether `old` is a number no larger than `new`, or a subset of the set `new`."""
     first, second = _number(old), _number(new)
     if first is not None and second is not None:
         return first <= second
@@ -238,7 +279,7 @@ def _less(old: str, new: str) -> bool:
 
 
 def _within(old: str, new: str) -> bool:
-    """Whether ranges lie within others."""
+    """Return whether `old` consists of ranges, and each lies within one of the ranges in `new`."""
     outer = _ranges(new)
     inner = _ranges(old)
     return bool(inner) and all(any(low <= begin and end <= high for low, high in outer) for begin, end in inner)
@@ -249,10 +290,12 @@ def _number(text: str) -> float | None:
 
 
 def _ranges(text: str) -> list[tuple[int, int]]:
+    """Parse a value such as `[1-5,8-9]`. Return [] for any other kind of value."""
     if not re.fullmatch(r"\[[0-9]+-[0-9]+(,[0-9]+-[0-9]+)*\]", text):
         return []
     return [(int(low), int(high)) for low, _, high in (pair.partition("-") for pair in text[1:-1].split(","))]
 
 
 def _set(text: str) -> set[str]:
+    """Parse a value such as `{a,b}`. Return an empty set for any other kind of value."""
     return set(text[1:-1].split(",")) if re.fullmatch(r"\{.+\}", text) else set()

@@ -1,4 +1,9 @@
-"""Clusterd, the maintained fork of Apache Mesos: its maker's packages for each system, and how it is recognized."""
+"""Support for Clusterd, the maintained fork of Apache Mesos.
+
+This module knows where Clusterd's packages are for each OS, and how to recognize an installed Clusterd. It also has the
+agent flags and the cgroup that Clusterd needs in order to run. The other modules of `tasks/mesos` use it when they
+install and configure Mesos.
+"""
 
 from __future__ import annotations
 
@@ -11,51 +16,62 @@ from mesosctl.problems import Problem
 from mesosctl.resources.types import Directory
 
 SYSTEMS = {"debian": ("11", "12"), "ubuntu": ("22.04", "24.04")}
-"""The releases with apt for which Clusterd's build declares dependencies."""
+"""The OS releases with apt for which Clusterd's build declares its dependencies."""
 _WITHOUT_NSS = ("debian", "13"), ("ubuntu", "24.04"), ("ubuntu", "26.04")
-"""Releases that no longer have curl's library for NSS."""
+"""The OS releases that no longer have libcurl3-nss."""
 
 _FLAGS = {"systemd_enable_support": "false"}
-"""Otherwise the agent looks for systemd's hierarchy of cgroup v1, and exits. The unit keeps the executors alive."""
+"""Without this flag, the agent looks for systemd's cgroup v1 hierarchy, and exits.
+
+The agent's systemd unit already ensures that executors outlive the agent.
+"""
 _NO_NETWORKS = "/etc/mesos-cni"
+"""An empty directory, which the CNI flags point to."""
 _DOCKER_FLAGS = {"network_cni_config_dir": _NO_NETWORKS, "network_cni_plugins_dir": _NO_NETWORKS}
-"""The Docker executor reads both without checking that they are set, which aborts it."""
+"""The Docker executor reads these two flags without checking that they are set, and aborts if they are not."""
 _CONTROLLERS = {"cpu": "cpu", "cpuset": "cpuset", "hugetlb": "hugetlb", "io": "io", "mem": "memory", "pids": "pids"}
-"""The kernel's controller for each isolator."""
+"""The kernel's cgroup controller for each Mesos isolator `cgroups/NAME`."""
 
 
 def packages_for(source: MesosPackages, facts: Facts) -> MesosPackages:
-    """The packages and the repository of a distribution on one system."""
+    """Return Clusterd's package names and repository for the host's OS. Any other `source` is returned unchanged."""
     if not isinstance(source, Clusterd):
         return source
+
     if facts.package_manager == "apt":
         codename = facts.os_codename
         folder = f"Ubuntu/{codename}" if facts.os_id == "ubuntu" else "Debian/"
         name, path = Clusterd.PACKAGE, f"{folder} {codename} main"
     else:
-        # Not $releasever, which has the minor release on hosts that are pinned to one.
+        # Use the major release. $releasever would include the minor release on hosts that are pinned to one.
         name, path = "mesos", f"CentOS/{facts.os_version.partition('.')[0]}/$basearch/"
     return MesosPackages(source.packages or (name,), source.mirror and f"{source.mirror}/{path}", source.gpg_key)
 
 
 def libraries(facts: Facts) -> tuple[str, ...]:
-    """Packages that Clusterd's own do not depend on, beyond those that every build of Mesos needs."""
+    """Return the packages that Clusterd needs but does not declare, beyond those that every build of Mesos needs."""
     if facts.package_manager != "apt":
         return ("apr-util",)
     curl = () if (facts.os_id, facts.os_version) in _WITHOUT_NSS else ("libcurl3-nss",)
-    return ("libevent-dev", "libunwind8", *curl)  # the names of libevent's libraries differ by release
+    # libevent-dev is used because the names of libevent's library packages differ between releases.
+    return ("libevent-dev", "libunwind8", *curl)
 
 
 def runs_on(cluster: Cluster, facts: Facts) -> bool:
-    """Whether a host's Mesos is or will be Clusterd. Only names tell: the programs say Mesos 1.11.0."""
+    """Return whether the Mesos on a host is, or will be, Clusterd.
+
+    This goes by the inventory and by the name of the installed package, because Clusterd's programs report themselves
+    as Mesos 1.11.0.
+    """
     return cluster.mesos_kind is MesosKind.CLUSTERD or (cluster.distribution == "preinstalled" and facts.clusterd)
 
 
 def control_group(cluster: Cluster, host: Host) -> str:
-    """The control group without which Clusterd's agent aborts at its first task outside Docker; "" for our own agent.
+    """Return the path of the cgroup that must exist before the agent starts, or "" for mesosctl's own agent.
 
-    Any other may be Clusterd, and an empty group harms none. The agent creates it only with `agent_subsystems`, which
-    would also move it out of its unit's group.
+    Without it, Clusterd's agent aborts at its first task outside Docker. Any agent other than mesosctl's might be
+    Clusterd, and an empty cgroup harms none of them. The agent would create the cgroup itself only with the flag
+    `agent_subsystems`, but that would also move it out of the cgroup of its systemd unit.
     """
     if cluster.mesos_kind is MesosKind.BUNDLED:
         return ""
@@ -63,34 +79,42 @@ def control_group(cluster: Cluster, host: Host) -> str:
 
 
 def controllers(cluster: Cluster, host: Host) -> str:
-    """What the agent's isolators need in `cgroup.subtree_control` of that group. It enables them only further down."""
+    """Return the text to write to `cgroup.subtree_control` of the agent's cgroup, such as `+cpu +memory`.
+
+    It enables the controllers that the agent's isolators need. The agent itself enables them only in the cgroups below
+    that one.
+    """
     isolators = cluster.agent(host).flags.get("isolation", "").split(",")
     needed = (name for isolator, name in _CONTROLLERS.items() if {f"cgroups/{isolator}", "cgroups/all"} & {*isolators})
     return " ".join(f"+{name}" for name in needed)
 
 
 def agent_flags(cluster: Cluster) -> dict[str, str]:
-    """The flags whose defaults do not work; none unless the inventory names Clusterd."""
+    """Return the agent flags whose defaults do not work in Clusterd, or {} unless the inventory selects Clusterd."""
     return _FLAGS | _DOCKER_FLAGS if cluster.mesos_kind is MesosKind.CLUSTERD else {}
 
 
 def directories(cluster: Cluster, host: Host) -> list[Directory]:
-    """The directory of those flags, without which the agent does not start."""
+    """Return the directory that the CNI flags point to. An agent with those flags does not start without it."""
     return [Directory(path=_NO_NETWORKS)] if host.has(Role.AGENT) and agent_flags(cluster) else []
 
 
 def missing_flags(cluster: Cluster, host: Host) -> list[str]:
-    """Those of the flags that a preinstalled Clusterd needs from the inventory, and does not get."""
+    """Return the flags that a preinstalled Clusterd needs, and that the inventory does not set."""
     agent = cluster.agent(host)
     needed = _FLAGS | (_DOCKER_FLAGS if "docker" in agent.containerizers else {})
     return [flag for flag in needed if flag not in {*agent_flags(cluster), *agent.flags}]
 
 
 def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
-    """A source of apt that does not exist would break every `apt-get update` on the host."""
+    """Yield a problem if Clusterd is to be installed with apt on an OS release for which it has no known packages.
+
+    An apt source that does not exist would break every `apt-get update` on the host.
+    """
     source = cluster.distribution
     if not isinstance(source, Clusterd) or source.mirror != Clusterd().mirror or facts.package_manager != "apt":
         return
+
     if facts.os_version not in SYSTEMS.get(facts.os_id, ()) and not facts.mesos.present.get("mesos-master"):
         known = " and ".join(f"{name.title()} {', '.join(releases)}" for name, releases in SYSTEMS.items())
         yield Problem(

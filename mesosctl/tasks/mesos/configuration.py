@@ -1,9 +1,11 @@
-"""The guide's chapters "Env of Mesos" and "HA": the environment files of master and agent, and the lists that the
-start scripts read.
+"""Writes the configuration directory of Mesos on each host.
 
-The programs turn `MESOS_x` into the flag `--x` (docs/configuration.md of Apache Mesos). `flags` decides the values, and
-the templates in `templates/usr/local/etc/mesos` show the files. Agents were called slaves up to 0.28, and the start
-scripts still read `slaves`: both names are written.
+It holds the environment files of master and agent, the lists of hosts that Mesos' start scripts read, and files with
+credentials and certificates. This covers the chapters "Env of Mesos" and "HA" of the install guide.
+
+Master and agent treat the variable `MESOS_x` as the flag `--x` (docs/configuration.md of Apache Mesos). The module
+`flags` decides the values, and the templates in `templates/usr/local/etc/mesos` show what the files look like. Agents
+were called slaves up to Mesos 0.28, and the start scripts still read `slaves`, so files are written under both names.
 """
 
 from __future__ import annotations
@@ -59,9 +61,10 @@ FILES = (
     security.REVOKED,
     *security.READ_BY,
 )
-"""All files that mesosctl may write to the configuration directory. A host loses those that it does not need."""
+"""All files that mesosctl may write to the configuration directory. Those that a host does not need are removed."""
 
 PROGRAMS = {program.role: program.service for program in (runtime_programs.MASTER, runtime_programs.AGENT)}
+"""The name of the service for each of the two Mesos roles."""
 
 READ_BY = {
     "mesos-master-env.sh": ("mesos-master",),
@@ -72,9 +75,9 @@ READ_BY = {
     registry_logins.FILE: ("mesos-agent",),
     **security.READ_BY,
 }
-"""The services whose process has read a file."""
+"""The services that read each file when they start, and so must restart when it changes."""
 REREAD = ("browser-hosts", security.REVOKED)
-"""The files that the bundled programs read again when they change."""
+"""The files that the programs of mesosctl's own runtime reload when they change, without a restart."""
 
 SECRET = security.SECRET | {"zk", "zk-logins", "http-logins", registry_logins.FILE}
 """The files that hold keys or passwords."""
@@ -86,6 +89,7 @@ class ConfigurationFile(NamedTuple):
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the directories and files that the host's master, agent and Marathon need before they start."""
     directory = configuration_directory(cluster)
     return [
         *directories.resources(cluster, host),
@@ -100,14 +104,18 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _agent_renewal(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """What an agent that has run before needs in order to start with changed flags."""
+    """Return the command that makes an existing agent forget its id, if it could not start with its new flags
+    otherwise.
+    """
     if not host.has(Role.AGENT) or not facts.mesos.agent:
         return []
     return agent_identity.renewal(cluster, host, facts, flags.agent_flags(cluster, host, facts))
 
 
 def _configuration_files(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """A resource for each of `FILES`: it is written if the host needs it, and taken back otherwise."""
+    """Return a resource for each file of the configuration directory, which writes it or, if it is not needed, reverts
+    it.
+    """
     needed = _needed_files(cluster, host, facts)
     directory, services = configuration_directory(cluster), services_of(host)
 
@@ -133,6 +141,7 @@ def _configuration_files(cluster: Cluster, host: Host, facts: Facts) -> list[Res
 
 
 def _needed_files(cluster: Cluster, host: Host, facts: Facts) -> dict[str, ConfigurationFile]:
+    """Return the files that the host's roles need in the configuration directory, by name."""
     files = {}
     if host.has(Role.MASTER):
         files["mesos-master-env.sh"] = _master_env(flags.master_flags(cluster, host))
@@ -155,8 +164,8 @@ def _needed_files(cluster: Cluster, host: Host, facts: Facts) -> dict[str, Confi
 
 
 def _master_env(master_flags: Mapping[str, str]) -> ConfigurationFile:
-    # The template names the guide's flags. The others keep their order around them, because a file that changes
-    # restarts its service.
+    # The template has fixed places for the flags that the install guide uses. The other flags must keep their order
+    # around those, because any change to the file restarts the master.
     general, from_zk_on = flags.split_at(master_flags, "zk")
     content = render(
         f"{TEMPLATES}/mesos-master-env.sh",
@@ -184,7 +193,7 @@ def _agent_env(agent_flags: Mapping[str, str]) -> ConfigurationFile:
 
 
 def _variables(program_flags: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
-    """Flags as names and values of variables. The settings of libprocess already are variables."""
+    """Return the flags as (name, value) pairs of environment variables. `LIBPROCESS_` settings keep their names."""
     return tuple(
         (name if name.startswith("LIBPROCESS_") else f"MESOS_{name}", value) for name, value in program_flags.items()
     )
@@ -196,11 +205,13 @@ def _mode_for(program_flags: Mapping[str, str]) -> str:
 
 
 def _slave_env(cluster: Cluster) -> ConfigurationFile:
+    """Return mesos-slave-env.sh, the agent's environment file under its old name. It refers to mesos-agent-env.sh."""
     agent_env = f"{configuration_directory(cluster)}/mesos-agent-env.sh"
     return ConfigurationFile(render(f"{TEMPLATES}/mesos-slave-env.sh", agent_env=agent_env))
 
 
 def _deploy_env(facts: Facts) -> ConfigurationFile:
+    """Return mesos-deploy-env.sh, which tells Mesos' start scripts how to reach the other hosts by SSH."""
     home = root(facts).home
     key, ssh_config = f"{home}/{NODE_KEY}", f"{home}/{SCRIPTS_SSH_CONFIG}"
     return ConfigurationFile(render(f"{TEMPLATES}/mesos-deploy-env.sh", key=key, ssh_config=ssh_config))
@@ -214,7 +225,9 @@ def _node_list(cluster: Cluster, role: Role) -> ConfigurationFile:
 
 @once_per_cluster
 def _browser_hosts(cluster: Cluster) -> ConfigurationFile:
-    """The addresses of the pages of all masters, agents and Marathons."""
+    """Return the file that lists every address at which a browser may open the web UI of a master, agent or
+    Marathon.
+    """
     ports = {
         Role.MASTER: cluster.mesos.master.port,
         Role.AGENT: cluster.mesos.agent.port,
@@ -232,13 +245,14 @@ def _browser_hosts(cluster: Cluster) -> ConfigurationFile:
 
 
 def _login_files(cluster: Cluster, host: Host) -> dict[str, str]:
-    """The content of the files with logins for ZooKeeper, Marathon and Docker's registries, by name."""
+    """Return the content of the files with credentials for ZooKeeper, Marathon and Docker registries, by name."""
     is_master, is_marathon = host.has(Role.MASTER), host.has(Role.MARATHON)
     files = {}
 
     zookeeper_has_login = cluster.zookeeper.credentials and cluster.with_role(Role.ZOOKEEPER)
     if zookeeper_has_login and programs_of(host):
-        # An agent only reads who leads, which needs no login. Mesos uses the whole content, so there is no newline.
+        # An agent only looks up the leading master, which needs no credential in a secured cluster. Mesos uses the
+        # file's whole content as the URL, so it must not end with a newline.
         files["zk"] = zookeeper_url(cluster, cluster.mesos.zk_path, login=is_master or not cluster.vault)
 
     if (is_master or is_marathon) and flags.login_flags(cluster):
@@ -251,8 +265,11 @@ def _login_files(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def marathon_logins(cluster: Cluster) -> tuple[str, ...]:
-    """The logins that Marathon accepts beside `http_credentials`: of operators, while their password is replaced. Only
-    the bundled Marathon can do that."""
+    """Return the `user:password` pairs that Marathon accepts in addition to its `http_credentials`.
+
+    There are some only while the operator's password is being rotated, and two passwords are valid. Only the Marathon
+    of mesosctl's own runtime supports that.
+    """
     user, _, password = cluster.marathon.flags.get("http_credentials", "").partition(":")
     if not cluster.vault or not cluster.can(Capability.TWO_PASSWORDS) or password != cluster.vault.passwords.get(user):
         return ()
@@ -260,10 +277,10 @@ def marathon_logins(cluster: Cluster) -> tuple[str, ...]:
 
 
 def services_of(host: Host) -> tuple[str, ...]:
-    """The services of a host that may have read a file of the configuration directory."""
+    """Return the host's services that may read files in the configuration directory: master, agent and Marathon."""
     return (*programs_of(host), *(["marathon"] if host.has(Role.MARATHON) else []))
 
 
 def programs_of(host: Host) -> tuple[str, ...]:
-    """The programs, and so the services, that a host has."""
+    """Return which of `mesos-master` and `mesos-agent` the host runs. Their services have the same names."""
     return tuple(program for role, program in PROGRAMS.items() if host.has(role))

@@ -1,4 +1,8 @@
-"""The guide's `log_dir` and `work_dir`, and an agent's data disks: where masters and agents write."""
+"""Declares the directories that Mesos masters and agents write to: `log_dir`, `work_dir` and an agent's data disks.
+
+The constants `*_ENTRIES` are shell patterns for what the services create in these directories (see
+`Directory.entries`). When mesosctl deletes a service's data, it deletes only what matches them.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ AGENT_ENTRIES: tuple[str, ...] = (
     *DISK_ENTRIES,
     *("provisioner/containers/", "provisioner/-"),
 )
-"""What the bundled agent writes, then what only Apache's does. For the patterns see `Directory.entries`."""
+"""What mesosctl's own agent writes to its work_dir, followed by what only Apache's agent writes."""
 LOG_ENTRIES = (
     *(f"{prefix}mesos-{name}.*" for prefix in ("", "lt-") for name in ("master", "agent", "slave")),
     "marathon.log*",
@@ -26,7 +30,7 @@ LOG_ENTRIES = (
 
 
 class _Use(NamedTuple):
-    """A service writes these entries into a directory, whose path comes from that key of the inventory."""
+    """One use of a directory: `service` writes `entries` there, and the inventory's `key` sets the path."""
 
     path: str
     service: str
@@ -35,6 +39,7 @@ class _Use(NamedTuple):
 
 
 def resources(cluster: Cluster, host: Host) -> list[Directory]:
+    """Return the log and data directories of the host's master and agent, or nothing if it has neither."""
     data_uses = _data_uses(cluster, host)
     if not data_uses:
         return []
@@ -42,7 +47,7 @@ def resources(cluster: Cluster, host: Host) -> list[Directory]:
     log_use = _Use(cluster.mesos.log_dir, data_uses[0].service, "mesos.log_dir", LOG_ENTRIES)
     closes_logs = _can_close_logs(cluster, data_uses)
 
-    # Several keys may name the same directory, which then has the entries of all.
+    # Several keys of the inventory may have the same path. That directory then gets the entries of all its uses.
     directories: dict[str, Directory] = {}
     for path, service, key, entries in (log_use, *data_uses):
         earlier_entries = directories[path].entries if path in directories else ()
@@ -52,6 +57,7 @@ def resources(cluster: Cluster, host: Host) -> list[Directory]:
 
 
 def _data_uses(cluster: Cluster, host: Host) -> list[_Use]:
+    """Return the uses of the work directories and data disks on a host."""
     uses = []
     if host.has(Role.MASTER):
         service = runtime_programs.MASTER.service
@@ -69,7 +75,11 @@ def _data_uses(cluster: Cluster, host: Host) -> list[_Use]:
 
 
 def _can_close_logs(cluster: Cluster, data_uses: list[_Use]) -> bool:
-    """Logs hold the audit lines of all logins, so other users are kept out, unless tasks need something below them."""
+    """Return whether other users should be denied access to the log directory.
+
+    The logs contain the audit lines of all accounts, so the hardening setting `private_directories` restricts them.
+    That is not possible if the directory also contains something that tasks need.
+    """
     needed_by_tasks = [cluster.mesos.prefix, *(use.path for use in data_uses)]
     holds_only_logs = not any(PurePosixPath(path).is_relative_to(cluster.mesos.log_dir) for path in needed_by_tasks)
     return bool(cluster.hardening.private_directories) and holds_only_logs

@@ -1,8 +1,11 @@
-"""TLS of the executors of Apache Mesos, which are servers of their agent ("SSL" of its documentation).
+"""Gives the executors of Apache Mesos a TLS key and certificate of their own.
 
-They run as the users of their tasks, and cannot start without a key that they may read. The host's own key would let
-every task pass itself off as the host's master or agent. So there is another one for them: the host makes it, and
-nobody but its agent trusts the certificate. Executors do not verify their agent, which is on the same host.
+In Apache Mesos, an executor is a TLS server to which its agent connects (see "SSL" in the Mesos documentation). It runs
+as the user of its task, and cannot start without a key that this user can read. Sharing the host's own key would let
+every task impersonate the host's master or agent.
+
+So each agent host generates a second, world-readable key with a self-signed certificate, which only its own agent
+trusts. Executors do not verify their agent, which is on the same host.
 """
 
 from __future__ import annotations
@@ -20,9 +23,10 @@ from mesosctl.templates.filters import sh
 
 FLAG = "executor_environment_variables"
 CERTIFICATE, KEY, TRUSTED = "executor_certificate.pem", "executor_key.pem", "agent_ca.pem"
-"""The files. By the last one an agent verifies servers: the cluster's authorities, and the executors' certificate."""
+"""The names of the files. `TRUSTED` is the agent's CA file: the cluster's CAs plus the executors' certificate."""
 
 _IS_MADE = "[ -s {key} ] && openssl x509 -in {certificate} -noout {question} 2>/dev/null | grep -q 'does match'"
+"""A shell test of whether the key exists, and the certificate is valid for the host's address."""
 _MAKE = """\
 record {notes[0]} && record {notes[1]} && record {notes[2]} || exit
 names=$(openssl x509 -in certificate.pem -noout -text | sed -n '/Subject Alternative Name/{{n;p;}}' | tr , '\\n' |
@@ -32,13 +36,20 @@ openssl genrsa -out {key}.new 2048 && openssl x509 -in certificate.pem -signkey 
 	-extfile {certificate}.names -days 7300 -out {certificate}.new && rm {certificate}.names || exit
 chmod 644 {key}.new {certificate}.new && mv {key}.new {key} && mv {certificate}.new {certificate} || exit
 """
-"""The certificate has the same names as the host's own one, by which the masters know the agent."""
+"""Shell code that generates the key and the certificate.
+
+The certificate gets the same names as the host's own certificate, by which the masters know the agent.
+"""
 _TRUSTS = '[ "$(cat ca.pem {certificate})" = "$(cat {trusted})" ]'
+"""A shell test of whether the agent's CA file is up to date. `_TRUST` writes that file."""
 _TRUST = "cat ca.pem {certificate} >{trusted}.new && chmod 644 {trusted}.new && mv {trusted}.new {trusted}"
 
 
 def agent_flags(cluster: Cluster, host: Host, directory: str) -> dict[str, str]:
-    """The flags of an agent for its executors' TLS; `directory` is where the files are."""
+    """Return the agent flags that pass the TLS settings to executors, and make the agent trust their certificate.
+
+    `directory` is the one that holds the key and the certificates.
+    """
     if not _needed(cluster):
         return {}
 
@@ -59,7 +70,10 @@ def agent_flags(cluster: Cluster, host: Host, directory: str) -> dict[str, str]:
 
 
 def _given(flags: Mapping[str, str]) -> dict[str, str] | None:
-    """The inventory's own variables of executors; None if they are in a file, which stays as it is."""
+    """Return the executors' environment variables that the inventory sets in the agent's flags.
+
+    Returns None if the flag is not a JSON object, as when it refers to a file. mesosctl then leaves the flag as it is.
+    """
     try:
         given = json.loads(flags.get(FLAG, "{}"))
     except ValueError:
@@ -68,7 +82,10 @@ def _given(flags: Mapping[str, str]) -> dict[str, str] | None:
 
 
 def files(cluster: Cluster, host: Host, directory: str) -> list[Resource]:
-    """The files, made on hosts with an agent that needs them."""
+    """Return the command that generates the executors' key and certificate on the host, and the agent's CA file.
+
+    On a host that does not need them, return the resources that remove these files.
+    """
     if not (_needed(cluster) and host.has(Role.AGENT)):
         return [FileReverted(path=f"{directory}/{name}") for name in (CERTIFICATE, KEY, TRUSTED)]
 
@@ -100,4 +117,5 @@ def files(cluster: Cluster, host: Host, directory: str) -> list[Resource]:
 
 
 def _needed(cluster: Cluster) -> bool:
+    """Return whether the cluster uses TLS with a Mesos whose executors need a key, as those of Apache Mesos do."""
     return not cluster.can(Capability.TLS_WITHOUT_SETUP) and cluster.mesos.tls is not None

@@ -1,4 +1,7 @@
-"""The zones and regions of hosts, as the flag `domain` of masters and agents."""
+"""Turns the `zone` and `region` of the inventory's hosts into the flag `--domain` of Mesos masters and agents.
+
+Mesos calls such a pair a fault domain. Frameworks use it to spread their tasks.
+"""
 
 from __future__ import annotations
 
@@ -9,18 +12,26 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Capability
 
 UNNAMED = "default"
-"""Mesos needs both a zone and a region. This stands for the one that the inventory leaves out."""
+"""The name for a zone or region that the inventory leaves out, since Mesos requires both."""
 
 
 def agent_flags(cluster: Cluster, host: Host) -> dict[str, str]:
-    """An agent's domain is part of its identity, so it does not depend on other agents."""
+    """Return the agent's `domain` flag, or {} if the host has neither a zone nor a region.
+
+    A missing region is taken from the masters, and never from other agents. The domain is part of an agent's identity,
+    so it must not change when other agents do.
+    """
     if not (host.zone or host.region):
         return {}
     return _flags(host.region or _only_region(cluster, Role.MASTER) or UNNAMED, host.zone)
 
 
 def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
-    """Apache's masters refuse an agent with a domain unless they have one too."""
+    """Return the master's `domain` flag, or {} if it needs none.
+
+    It needs one if the masters have a region. Apache's masters also need one if any agent has a domain, because they
+    would refuse that agent otherwise.
+    """
     is_needed = not cluster.can(Capability.DOMAINS_OF_AGENTS_ALONE) and _has_domains(cluster)
     region = _only_region(cluster, Role.MASTER)
     if not (region or is_needed):
@@ -30,11 +41,13 @@ def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
 
 @once_per_cluster
 def _has_domains(cluster: Cluster) -> bool:
+    """Return whether any agent has a zone or a region."""
     return any(host.zone or host.region for host in cluster.with_role(Role.AGENT))
 
 
 @once_per_cluster
 def _only_region(cluster: Cluster, role: Role) -> str | None:
+    """Return the region of the hosts with this role, or None unless they specify exactly one."""
     regions = {host.region for host in cluster.with_role(role) if host.region}
     return regions.pop() if len(regions) == 1 else None
 
