@@ -61,7 +61,7 @@ def settings(cluster: Cluster, host: Host, acme: Acme, own_certificates: Sequenc
     `own_certificates` are the paths of the certificates that the operator has provided in the inventory.
     """
     proxy, port = cluster.proxy, cluster.settings(Ingress).http_port
-    others = (peer for peer in cluster.with_role(Role.INGRESS) if peer.name != host.name)
+    other_hosts = (peer for peer in cluster.with_role(Role.INGRESS) if peer.name != host.name)
 
     environment = {}
     if proxy.https:
@@ -73,7 +73,7 @@ def settings(cluster: Cluster, host: Host, acme: Acme, own_certificates: Sequenc
         "authorities": "\n".join((acme.ca, *proxy.authorities)) if acme.ca else "",
         "domains": acme.domains,
         "own_certificates": own_certificates,
-        "peers": [f"http://{endpoint(peer.address, port)}" for peer in others],
+        "peers": [f"http://{endpoint(peer.address, port)}" for peer in other_hosts],
         "environment": environment,
     }
 

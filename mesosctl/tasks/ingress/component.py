@@ -86,17 +86,17 @@ class Ingresses:
         """Return the ingress's line in the summary of `status`."""
         if not self.addresses:
             return Description("not serving", level="bad", missing=self.missing, trouble=self.trouble)
+
+        details = [f"{plural(self.apps, 'app')} with {plural(self.tasks, 'task')} at {', '.join(self.addresses)}"]
+        if self.acme_names:
+            certified = self.acme_names - len(self.acme_missing)
+            details.append(f"ACME certificates for {certified} of {plural(self.acme_names, 'name')}")
+
+        details += map(printable, self.problems[:_SHOWN_PROBLEMS])
         more = len(self.problems) - _SHOWN_PROBLEMS
-        certified = self.acme_names - len(self.acme_missing)
-        return Description.of(
-            self.healthy,
-            f"{plural(self.apps, 'app')} with {plural(self.tasks, 'task')} at {', '.join(self.addresses)}",
-            *([f"ACME certificates for {certified} of {plural(self.acme_names, 'name')}"] if self.acme_names else []),
-            *map(printable, self.problems[:_SHOWN_PROBLEMS]),
-            *([f"{more} more in status --output json"] if more > 0 else []),
-            missing=self.missing,
-            trouble=self.trouble,
-        )
+        if more > 0:
+            details.append(f"{more} more in status --output json")
+        return Description.of(self.healthy, *details, missing=self.missing, trouble=self.trouble)
 
 
 def ask(cluster: Cluster, host: Host) -> str:

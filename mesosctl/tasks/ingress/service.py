@@ -99,10 +99,10 @@ def certificates(cluster: Cluster, host: Host) -> dict[str, str]:
     The order matters, because a host name gets the first valid certificate that covers it. The inventory's certificates
     come first, and the one from the cluster's own CA last.
     """
-    given = enumerate(cluster.settings(Ingress).certificates, 1)
-    chains = {f"{FOLDER}/certificate-{number}.pem": f"{secret.reveal()}\n" for number, secret in given}
-    if cluster.vault and (own := cluster.vault.hosts.get(ingress_principal(host.name))):
-        chains[f"{FOLDER}/cluster.pem"] = "".join(own.identity)
+    declared = enumerate(cluster.settings(Ingress).certificates, 1)
+    chains = {f"{FOLDER}/certificate-{number}.pem": f"{secret.reveal()}\n" for number, secret in declared}
+    if cluster.vault and (cluster_certificate := cluster.vault.hosts.get(ingress_principal(host.name))):
+        chains[f"{FOLDER}/cluster.pem"] = "".join(cluster_certificate.identity)
     return chains
 
 
@@ -110,7 +110,7 @@ def _settings(cluster: Cluster, host: Host, chains: list[str]) -> str:
     """Return the text of the controller's settings.json. `chains` are the paths of the certificate files."""
     declared, marathon = cluster.settings(Ingress), cluster.marathon
     scheme = "https" if marathon.https_only else "http"
-    taken = (port for port in ports.incoming(cluster, host) if port.program != SERVICE)
+    other_ports = (port for port in ports.incoming(cluster, host) if port.program != SERVICE)
 
     document = {
         "marathons": [
@@ -125,7 +125,7 @@ def _settings(cluster: Cluster, host: Host, chains: list[str]) -> str:
         "https_port": declared.https_port,
         "certificates": chains,
         "service_ports": declared.ranges,
-        "reserved_ports": [(port.number, port.last or port.number) for port in taken],
+        "reserved_ports": [(port.number, port.last or port.number) for port in other_ports],
         "groups": declared.groups,
         "internal_networks": declared.internal_networks,
         "timeout": declared.timeout,

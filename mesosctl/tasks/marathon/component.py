@@ -181,8 +181,8 @@ def _document_workloads(state: MarathonState | Marathons) -> dict[str, object]:
 def _frameworks(hosts: Sequence[HostStatus]) -> tuple[str, ...] | None:
     """Return the names of the frameworks that are subscribed to the leading master, or None if that is unknown."""
     states = [host.standings.get(Role.MASTER) for host in hosts]
-    known = [state.subscribed for state in states if isinstance(state, MasterState) and state.state.leads]
-    return known[0] if len(known) == 1 else None
+    lists_of_leaders = [state.subscribed for state in states if isinstance(state, MasterState) and state.state.leads]
+    return lists_of_leaders[0] if len(lists_of_leaders) == 1 else None
 
 
 def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -191,8 +191,8 @@ def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """
     leftovers: list[Resource] = []
     for home in dict.fromkeys((*facts.mesos.homes, cluster.marathon.home)):
-        before = replace(cluster, marathon=replace(cluster.marathon, home=home))
-        leftovers += configuration.resources(before, replace(host, roles=frozenset()), facts)
+        former_cluster = replace(cluster, marathon=replace(cluster.marathon, home=home))
+        leftovers += configuration.resources(former_cluster, replace(host, roles=frozenset()), facts)
         leftovers += [package.all_links(part, home) for part in (package.MARATHON, package.MARATHON_ALONE)]
     return leftovers
 

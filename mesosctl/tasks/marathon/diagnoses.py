@@ -18,27 +18,27 @@ from mesosctl.support.text import without_unprintable
 from mesosctl.tasks.common.local_http import unpacked
 
 
-def read(word: str) -> tuple[Diagnosis, ...]:
+def read(packed_response: str) -> tuple[Diagnosis, ...]:
     """Return the diagnoses in a packed response."""
-    listed = unpacked(word).get("diagnoses") or ()
-    return tuple(_decoded(entry) for entry in listed if isinstance(entry, dict) and entry.get("status"))
+    entries = unpacked(packed_response).get("diagnoses") or ()
+    return tuple(_decoded(entry) for entry in entries if isinstance(entry, dict) and entry.get("status"))
 
 
-def read_held_apps(word: str) -> tuple[HeldApp, ...] | None:
+def read_held_apps(packed_response: str) -> tuple[HeldApp, ...] | None:
     """Return the apps that are kept stopped since a backup was restored, from a packed response.
 
     Returns None for releases before 0.7, which do not list them.
     """
     try:
-        return msgspec.convert(unpacked(word).get("heldApps"), tuple[HeldApp, ...])
+        return msgspec.convert(unpacked(packed_response).get("heldApps"), tuple[HeldApp, ...])
     except msgspec.ValidationError:
         return None
 
 
-def read_blocked_jobs(word: str) -> tuple[BlockedJob, ...]:
+def read_blocked_jobs(packed_response: str) -> tuple[BlockedJob, ...]:
     """Return the jobs that miss their runs because of an unreachable agent, from a packed response."""
     try:
-        return msgspec.convert(unpacked(word).get("blockedJobs", ()), tuple[BlockedJob, ...])
+        return msgspec.convert(unpacked(packed_response).get("blockedJobs", ()), tuple[BlockedJob, ...])
     except msgspec.ValidationError:
         return ()
 
@@ -64,7 +64,11 @@ def _decoded(entry: dict[str, Any]) -> Diagnosis:
     """Convert one entry of the response to a `Diagnosis` that is safe to print."""
     try:
         diagnosis = msgspec.convert(entry, Diagnosis)
-    except msgspec.ValidationError:  # details in another release's form must not hide that the app is in trouble
+    except msgspec.ValidationError:
+        # Another release may report the details in a different form. Keep the basic fields, so that the app is still
+        # shown as being in trouble.
         id, kind, status, cause = (str(entry.get(name, "")) for name in ("id", "kind", "status", "cause"))
         diagnosis = Diagnosis(id, kind, status, InstanceCounts(), cause, str(entry.get("message", "")))
-    return msgspec.structs.replace(diagnosis, message=without_unprintable(diagnosis.message))  # tasks write parts of it
+
+    # Parts of the message come from tasks, and may contain control characters.
+    return msgspec.structs.replace(diagnosis, message=without_unprintable(diagnosis.message))

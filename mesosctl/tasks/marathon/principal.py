@@ -84,6 +84,6 @@ def _marathons(cluster: Cluster, host: Host) -> str:
 def _by_principal(cluster: Cluster) -> str:
     """Return a shell filter that keeps the lines of frameworks with the declared principal."""
     if principal := declared(cluster):
-        wanted = f'"principal":{json.dumps(principal)}'
-        return f"grep -F {sh(wanted)}"
+        json_field = f'"principal":{json.dumps(principal)}'
+        return f"grep -F {sh(json_field)}"
     return """grep -v '"principal":"'"""

@@ -27,15 +27,15 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     Keys are only ever added to the file. It is removed only together with Marathon, and only if the control machine has
     all its keys.
     """
-    present = facts.mesos.secret_keys
+    keys_on_host = facts.mesos.secret_keys
     if not host.has(Role.MARATHON):
-        return [FileReverted(path=_path(cluster))] if present and set(present) <= set(cluster.secret_keys) else []
-    keys = merge_keys(present, cluster.secret_keys if are_used(cluster) else ())
-    return (
-        [File(path=_path(cluster), content=format_keys(keys), mode="0600", secret=True, reread_by=("marathon",))]
-        if keys
-        else []
-    )
+        is_backed_up = keys_on_host and set(keys_on_host) <= set(cluster.secret_keys)
+        return [FileReverted(path=_path(cluster))] if is_backed_up else []
+
+    keys = merge_keys(keys_on_host, cluster.secret_keys if are_used(cluster) else ())
+    if not keys:
+        return []
+    return [File(path=_path(cluster), content=format_keys(keys), mode="0600", secret=True, reread_by=("marathon",))]
 
 
 def _path(cluster: Cluster) -> str:

@@ -31,15 +31,15 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.MARATHON):
         return []
 
-    member = standing(cluster, host)
+    role_query = standing(cluster, host)
     service = Service(
         name=NAME,
         manager=facts.init,
         start=NAME in facts.mesos.strangers,
-        ready=f'[ -n "$({member})" ]',
+        ready=f'[ -n "$({role_query})" ]',
         ready_timeout=READY_TIMEOUT,
         port=cluster.marathon.client_port,
-        member=member,
+        member=role_query,
         log=log_file(cluster),
     )
     return [service, outdated()]
@@ -51,8 +51,8 @@ def standing(cluster: Cluster, host: Host) -> str:
     It prints nothing if that Marathon knows no leader. Followers forward the request to the leader, so the command
     compares the leader's address in the response with the host's own.
     """
-    own = re.escape(_advertised(cluster, host))
-    say_leader = rf's|.*"leader" *: *"{own}".*|leader|p;t'
+    own_address = re.escape(_advertised(cluster, host))
+    say_leader = rf's|.*"leader" *: *"{own_address}".*|leader|p;t'
     say_follower = 's|.*"leader" *: *"[^"].*|follower|p'
     return f"{get_path(cluster, host, '/v2/leader')} | sed -n -e {sh(say_leader)} -e {sh(say_follower)}"
 

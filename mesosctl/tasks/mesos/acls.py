@@ -58,21 +58,23 @@ _DENIED = {"agent": _OF_ADMINISTRATORS | _OF_FRAMEWORKS, "framework": _OF_ADMINI
 @once_per_cluster
 def content(cluster: Cluster) -> str:
     """Return the text of acls.json, or "" if the cluster needs no such file."""
-    granted = cluster.mesos.authentication
-    if not granted:
+    authentication = cluster.mesos.authentication
+    if not authentication:
         return ""
 
     # mesosctl's own runtime enforces the kinds of accounts itself, and needs no generated ACLs.
     if logins.are_used(cluster):
-        return _with_metrics(granted.acls) if granted.acls else ""
-    if granted.acls or not cluster.vault:
-        return granted.acls or ""
+        return _with_metrics(authentication.acls) if authentication.acls else ""
+    if authentication.acls or not cluster.vault:
+        return authentication.acls or ""
 
-    lists: dict[str, list[dict[str, Any]]] = {}
-    for principal in granted.credentials:
+    rules_by_action: dict[str, list[dict[str, Any]]] = {}
+    for principal in authentication.credentials:
         for action, objects in _DENIED.get(logins.kind_of(cluster, principal), {}).items():
-            lists.setdefault(action, []).append({"principals": {"values": [principal]}, objects: {"type": "NONE"}})
-    return json.dumps(lists, indent=2, sort_keys=True) + "\n" if lists else ""
+            rules_by_action.setdefault(action, []).append(
+                {"principals": {"values": [principal]}, objects: {"type": "NONE"}}
+            )
+    return json.dumps(rules_by_action, indent=2, sort_keys=True) + "\n" if rules_by_action else ""
 
 
 def _with_metrics(text: str) -> str:
@@ -80,6 +82,9 @@ def _with_metrics(text: str) -> str:
 
     mesosctl creates that account itself, so the operator's ACLs do not cover it.
     """
-    lists = json.loads(text)
+    rules_by_action = json.loads(text)
     rule = {"principals": {"values": [METRICS]}, "paths": {"values": ["/metrics/snapshot"]}}
-    return json.dumps({**lists, "get_endpoints": [rule, *lists.get("get_endpoints", ())]}, indent=2) + "\n"
+    return (
+        json.dumps({**rules_by_action, "get_endpoints": [rule, *rules_by_action.get("get_endpoints", ())]}, indent=2)
+        + "\n"
+    )

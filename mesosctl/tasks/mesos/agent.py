@@ -88,19 +88,19 @@ def _folders_in_use(facts: Facts) -> Folders:
 
 def _ask(cluster: Cluster, host: Host) -> str:
     """Return shell code that prints the values for an `AgentState`, leaving out those that do not apply to the host."""
-    question = f"if {service.registered(cluster, host)}; then tell registered yes; fi\n"
+    script = f"if {service.registered(cluster, host)}; then tell registered yes; fi\n"
     if cluster.can(Capability.SET_ASIDE):
-        question += f'tell agent_set_aside "$({packed(service.agent_set_aside(cluster, host))})"\n'
+        script += f'tell agent_set_aside "$({packed(service.agent_set_aside(cluster, host))})"\n'
 
     if cluster.docker.source != "none" and "docker" in cluster.agent(host).containerizers:
-        question += _ASK_DOCKER
+        script += _ASK_DOCKER
     if containers.fail_with_engine(cluster, host):
-        question += f'for _name in $({containers.strays(cluster, host)}); do tell stray_container "$_name"; done\n'
+        script += f'for _name in $({containers.strays(cluster, host)}); do tell stray_container "$_name"; done\n'
 
     for disk in cluster.agent(host).disks:
         if disk.type is DiskType.MOUNT:
-            question += f"mountpoint -q {sh(disk.path)} || tell agent_unmounted {sh(disk.path)}\n"
-    return question
+            script += f"mountpoint -q {sh(disk.path)} || tell agent_unmounted {sh(disk.path)}\n"
+    return script
 
 
 def _read(answer: PrintedValues) -> AgentState:
@@ -147,8 +147,8 @@ def _open_to_all(cluster: Cluster, host: Host) -> str:
 
     That API can start containers, so an open agent lets anyone run commands as root.
     """
-    closed = service.is_on(agent_flags(cluster, host), "authenticate_http_readwrite")
-    return "" if closed else service.RUN_COMMANDS
+    requires_password = service.is_on(agent_flags(cluster, host), "authenticate_http_readwrite")
+    return "" if requires_password else service.RUN_COMMANDS
 
 
 COMPONENT = Component(

@@ -94,13 +94,13 @@ class Reconfiguration(NamedTuple):
 
 def reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[str, str]) -> Reconfiguration:
     """Decide what happens to a host's agent if it gets these flags."""
-    before = facts.mesos.agent
+    current = facts.mesos.agent
 
     # An agent that has never run in this work_dir has no id to lose.
-    if not before or not before.started or before.flags.get("work_dir") != flags["work_dir"]:
+    if not current or not current.started or current.flags.get("work_dir") != flags["work_dir"]:
         return Reconfiguration(Fate.STAYS)
 
-    if original := copied_from(cluster, host, before):
+    if original := copied_from(cluster, host, current):
         return Reconfiguration(
             Fate.SEPARATED, f"it has the state of the agent on {original}, as a copy of that host would"
         )
@@ -112,15 +112,15 @@ def reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[s
     takes_any_change = cluster.can(Capability.RECONFIGURE_AGENTS) and POLICY not in flags
     # The agent already refuses to start, so its current flags are not those that it registered with. The change may be
     # just what lets it start again.
-    if before.rejected:
+    if current.rejected:
         if takes_any_change or facts.mesos.tasks or holds_volumes(facts):
             return Reconfiguration(Fate.STAYS)
         return Reconfiguration(Fate.RENEWED, "it does not start with its settings")
 
     if takes_any_change:
-        reason = _lost_by_executors(host, before.flags, flags)
+        reason = _lost_by_executors(host, current.flags, flags)
         return Reconfiguration(Fate.DRAINED if reason else Fate.STAYS, reason)
-    return _by_policy(before, flags)
+    return _by_policy(current, flags)
 
 
 def _refused_name(cluster: Cluster, facts: Facts, flags: Mapping[str, str]) -> str:
@@ -129,15 +129,15 @@ def _refused_name(cluster: Cluster, facts: Facts, flags: Mapping[str, str]) -> s
     The masters let an agent with its own credential change its name only if its address stays the same, and is not a
     loopback address.
     """
-    before = facts.mesos.agent.flags if facts.mesos.agent else {}
+    current_flags = facts.mesos.agent.flags if facts.mesos.agent else {}
     known_name = facts.mesos.registered_as
     if not logins.agents_have_own(cluster) or known_name.lower() in ("", flags["hostname"].lower()):
         return ""
 
     # An earlier run may have written new flags that the masters have not accepted. The current flags then do not show
     # the address that the masters know, but the registered name does if it is an IP address.
-    is_stuck = known_name != before.get("hostname") and is_address(known_name)
-    known_address = known_name if is_stuck else address_in(before)
+    is_change_pending = known_name != current_flags.get("hostname") and is_address(known_name)
+    known_address = known_name if is_change_pending else address_in(current_flags)
     has_moved = bool(known_address) and (known_address != address_in(flags) or is_loopback(known_address))
     return known_name if has_moved else ""
 
@@ -147,23 +147,23 @@ def address_in(flags: Mapping[str, str]) -> str:
     return flags.get("advertise_ip") or flags.get("ip", "")
 
 
-def _lost_by_executors(host: Host, before: Mapping[str, str], now: Mapping[str, str]) -> str:
+def _lost_by_executors(host: Host, old_flags: Mapping[str, str], new_flags: Mapping[str, str]) -> str:
     """Describe the change of flags after which running executors could not reconnect to their agent, or return ""."""
-    if before.get("port") != now["port"]:
-        return f"port: {before.get('port')} -> {now['port']}"
+    if old_flags.get("port") != new_flags["port"]:
+        return f"port: {old_flags.get('port')} -> {new_flags['port']}"
 
-    verifies_name = "LIBPROCESS_SSL_CA_FILE" in now and "LIBPROCESS_SSL_VERIFY_IPADD" not in now
-    if verifies_name and before.get("hostname") not in (now["hostname"], *host.names_in_cluster):
-        return f"the name in its certificate: {before.get('hostname')} -> {now['hostname']}"
+    verifies_name = "LIBPROCESS_SSL_CA_FILE" in new_flags and "LIBPROCESS_SSL_VERIFY_IPADD" not in new_flags
+    if verifies_name and old_flags.get("hostname") not in (new_flags["hostname"], *host.names_in_cluster):
+        return f"the name in its certificate: {old_flags.get('hostname')} -> {new_flags['hostname']}"
     return ""
 
 
-def _by_policy(before: Configured, flags: Mapping[str, str]) -> Reconfiguration:
+def _by_policy(current: Configured, flags: Mapping[str, str]) -> Reconfiguration:
     """Decide the fate of an agent that follows Apache's rules, by its `reconfiguration_policy`."""
-    changes = compare(before.flags, flags)
-    old_role, new_role = before.flags.get("default_role", "*"), flags.get("default_role", "*")
+    changes = compare(current.flags, flags)
+    old_role, new_role = current.flags.get("default_role", "*"), flags.get("default_role", "*")
     # Only Apache's agent uses the default role.
-    if before.runtime == "apache" and old_role != new_role:
+    if current.runtime == "apache" and old_role != new_role:
         changes.other.append(FlagDifference("flag", "default_role", old_role, new_role))
 
     refused = changes.other if flags.get(POLICY) == "additive" else changes.all
@@ -217,35 +217,38 @@ def copied_from(cluster: Cluster, host: Host, agent: Configured) -> str:
     hostname = agent.flags.get("hostname")
     if hostname == agent_hostname(cluster, host):
         return ""
-    others = cluster.with_role(Role.AGENT)
-    return next((other.name for other in others if agent_hostname(cluster, other) == hostname), "")
+    agent_hosts = cluster.with_role(Role.AGENT)
+    return next((other.name for other in agent_hosts if agent_hostname(cluster, other) == hostname), "")
 
 
-def compare(before: Mapping[str, str], now: Mapping[str, str]) -> Changes:
+def compare(old_flags: Mapping[str, str], new_flags: Mapping[str, str]) -> Changes:
     """Return the differences between an agent's old and new flags, as far as they are part of its identity."""
     changes = Changes()
     for name in ("hostname", "port", "domain"):
-        old, new = (" ".join(flags.get(name, "").split()) for flags in (before, now))
+        old, new = (" ".join(flags.get(name, "").split()) for flags in (old_flags, new_flags))
         if old != new:
             group = changes.more if name == "domain" and not old else changes.other
             group.append(FlagDifference("flag", name, old, new))
 
-    _compare_items("attribute", before.get("attributes", ""), now.get("attributes", ""), changes)
-    _compare_items("resource", before.get("resources", ""), now.get("resources", ""), changes)
+    _compare_items("attribute", old_flags.get("attributes", ""), new_flags.get("attributes", ""), changes)
+    _compare_items("resource", old_flags.get("resources", ""), new_flags.get("resources", ""), changes)
     return changes
 
 
-def _compare_items(kind: Literal["attribute", "resource"], before: str, now: str, changes: Changes) -> None:
+def _compare_items(kind: Literal["attribute", "resource"], old_text: str, new_text: str, changes: Changes) -> None:
     """Add to `changes` the differences between the old and the new value of `--attributes` or `--resources`."""
-    old_items, new_items = offered.amounts(before), offered.amounts(now)
+    old_items, new_items = offered.amounts(old_text), offered.amounts(new_text)
     is_resource = kind == "resource"
     for name in dict.fromkeys((*old_items, *new_items)):
         old, new = old_items.get(name, ""), new_items.get(name, "")
         if old == new or (_number(old) is not None and _number(old) == _number(new)):
             continue
-        if is_resource and name in DETECTED and not (old and new):
+
+        is_left_to_detection = is_resource and name in DETECTED and not (old and new)
+        if is_left_to_detection:
             group = changes.unknown
         elif not old or _within(old, new) or (is_resource and _less(old, new)):
+            # The item is new, or its ranges, its amount or its set have only grown.
             group = changes.more
         else:
             group = changes.other

@@ -85,8 +85,11 @@ def controllers(cluster: Cluster, host: Host) -> str:
     that one.
     """
     isolators = cluster.agent(host).flags.get("isolation", "").split(",")
-    needed = (name for isolator, name in _CONTROLLERS.items() if {f"cgroups/{isolator}", "cgroups/all"} & {*isolators})
-    return " ".join(f"+{name}" for name in needed)
+    needed: list[str] = []
+    for isolator, name in _CONTROLLERS.items():
+        if f"cgroups/{isolator}" in isolators or "cgroups/all" in isolators:
+            needed.append(f"+{name}")
+    return " ".join(needed)
 
 
 def agent_flags(cluster: Cluster) -> dict[str, str]:

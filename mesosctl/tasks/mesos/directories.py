@@ -45,13 +45,13 @@ def resources(cluster: Cluster, host: Host) -> list[Directory]:
         return []
 
     log_use = _Use(cluster.mesos.log_dir, data_uses[0].service, "mesos.log_dir", LOG_ENTRIES)
-    closes_logs = _can_close_logs(cluster, data_uses)
+    has_private_logs = _can_close_logs(cluster, data_uses)
 
     # Several keys of the inventory may have the same path. That directory then gets the entries of all its uses.
     directories: dict[str, Directory] = {}
     for path, service, key, entries in (log_use, *data_uses):
         earlier_entries = directories[path].entries if path in directories else ()
-        mode = "0750" if closes_logs and path == log_use.path else "0755"
+        mode = "0750" if has_private_logs and path == log_use.path else "0755"
         directories[path] = Directory(path=path, mode=mode, service=service, key=key, entries=earlier_entries + entries)
     return list(directories.values())
 

@@ -54,15 +54,15 @@ def agent_flags(cluster: Cluster, host: Host, directory: str) -> dict[str, str]:
         return {}
 
     flags = {}
-    given = _given(cluster.agent(host).flags)
-    if given is not None:
+    declared_variables = _given(cluster.agent(host).flags)
+    if declared_variables is not None:
         variables = {
             "LIBPROCESS_SSL_ENABLED": "true",
             "LIBPROCESS_SSL_CERT_FILE": f"{directory}/{CERTIFICATE}",
             "LIBPROCESS_SSL_KEY_FILE": f"{directory}/{KEY}",
             "LIBPROCESS_SSL_CIPHERS": CIPHERS,
         }
-        flags[FLAG] = json.dumps({**variables, **given})
+        flags[FLAG] = json.dumps({**variables, **declared_variables})
 
     if cluster.mesos.tls and cluster.mesos.tls.ca:
         flags |= {"LIBPROCESS_SSL_CA_FILE": f"{directory}/{TRUSTED}", "LIBPROCESS_SSL_VERIFY_IPADD": "true"}
@@ -75,10 +75,10 @@ def _given(flags: Mapping[str, str]) -> dict[str, str] | None:
     Returns None if the flag is not a JSON object, as when it refers to a file. mesosctl then leaves the flag as it is.
     """
     try:
-        given = json.loads(flags.get(FLAG, "{}"))
+        variables = json.loads(flags.get(FLAG, "{}"))
     except ValueError:
         return None
-    return given if isinstance(given, dict) else None
+    return variables if isinstance(variables, dict) else None
 
 
 def files(cluster: Cluster, host: Host, directory: str) -> list[Resource]:
@@ -89,28 +89,28 @@ def files(cluster: Cluster, host: Host, directory: str) -> list[Resource]:
     if not (_needed(cluster) and host.has(Role.AGENT)):
         return [FileReverted(path=f"{directory}/{name}") for name in (CERTIFICATE, KEY, TRUSTED)]
 
-    kind, question = ("IP", "-checkip") if is_address(host.address) else ("DNS", "-checkhost")
-    notes = [sh(f"created {directory}/{name}") for name in (CERTIFICATE, KEY, TRUSTED)]
-    place = {
+    kind, check_option = ("IP", "-checkip") if is_address(host.address) else ("DNS", "-checkhost")
+    manifest_lines = [sh(f"created {directory}/{name}") for name in (CERTIFICATE, KEY, TRUSTED)]
+    placeholders = {
         "certificate": CERTIFICATE,
         "key": KEY,
         "trusted": TRUSTED,
-        "notes": notes,
+        "notes": manifest_lines,
         "name": sh(f"{kind}:{host.address}"),
-        "question": f"{question} {sh(host.address)}",
+        "question": f"{check_option} {sh(host.address)}",
     }
 
-    is_made, make, trusts, trust = (text.format(**place) for text in (_IS_MADE, _MAKE, _TRUSTS, _TRUST))
+    is_made, make, trusts, trust = (text.format(**placeholders) for text in (_IS_MADE, _MAKE, _TRUSTS, _TRUST))
     if not (cluster.mesos.tls and cluster.mesos.tls.ca):
         trusts = trust = ":"
 
-    gone = "; ".join((f"rm -f {CERTIFICATE} {KEY} {TRUSTED}", *(f"forget - {note}" for note in notes)))
+    remove_files = "; ".join((f"rm -f {CERTIFICATE} {KEY} {TRUSTED}", *(f"forget - {note}" for note in manifest_lines)))
     return [
         FileCommand(
             name=f"certificate {directory}/{CERTIFICATE}",
             check=f"cd {sh(directory)} && {is_made} && {trusts}",
             apply=f"cd {sh(directory)} || exit\n{is_made} || {{\n{make}}}\n{trust}",
-            revert=f"cd {sh(directory)} && {{ {gone}; }}; cd / && ascend - {sh(f'{directory}/{KEY}')}",
+            revert=f"cd {sh(directory)} && {{ {remove_files}; }}; cd / && ascend - {sh(f'{directory}/{KEY}')}",
             notify=("mesos-agent",),
         )
     ]
