@@ -1,4 +1,8 @@
-"""The changes and refusals that masters, agents and Marathon have logged, collected from their hosts."""
+"""Collects the audit lines that the masters, agents and Marathon have logged, from all their hosts.
+
+These services log one line of JSON for each API request that changed something or was refused. The lines are read from
+each service's log files and from its systemd journal, and merged by time.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +20,21 @@ from mesosctl.templates.filters import sh
 
 ROLES = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 FIELDS = ("time", "service", "login", "address", "action", "object", "result")
+"""The fields of an audit line that are kept."""
 _OLDER_LOGS = 9
+"""How many rotated log files are read besides the current one."""
 _LINE = r"^[0-9-]* [0-9:,]* I access: audit {"
-"""From the start of the line, because other messages quote what clients and tasks wrote."""
+"""The grep pattern of an audit line.
+
+It is anchored at the start, because other log messages quote text from clients and tasks, which could imitate one.
+"""
 
 
 def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
-    """The last requests of each service, the oldest first. Hosts that cannot be reached are in the run's report."""
+    """Return the last `count` logged requests of each service on each host, the oldest first.
+
+    With `login`, only that user's requests count. A host that cannot be reached is recorded in the run's report.
+    """
     of_login = f" | grep -aF {sh(json.dumps({'login': login})[1:-1])}" if login else ""
     pick = f"grep -a {sh(_LINE)}{of_login} | tail -n {count}"
 
@@ -41,16 +53,19 @@ def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
 
     requests: list[dict[str, Any]] = []
     for name, answer in ask(run, "audit", program, hosts=[host for host in run.alive if host.roles & ROLES]).items():
-        lines = Counter(answer.all("file")) | Counter(answer.all("journal"))  # a line may be in both
+        # A line may be in both the file and the journal, and must be counted only once.
+        lines = Counter(answer.all("file")) | Counter(answer.all("journal"))
         requests += _parse(name, lines.elements())
     return sorted(requests, key=lambda request: request["time"])
 
 
 def _parse(host: str, lines: Iterable[str]) -> Iterator[dict[str, Any]]:
+    """Yield a request for each valid audit line, with its host's name and with all values made printable."""
     for line in lines:
         try:
             logged = json.loads(line)
         except ValueError:
-            continue  # cut off by a full disk
+            # A full disk may have cut the line off.
+            continue
         if logged.get("time"):
             yield {"host": host, **{name: printable_line(str(logged.get(name) or "")) for name in FIELDS}}

@@ -1,7 +1,8 @@
-"""Measures again what looked wrong in the facts, before `check` or `doctor` blames a clock or a firewall.
+"""Repeats suspicious measurements before `mesosctl check` or `doctor` blames a host's clock or firewall.
 
-The facts of all hosts are gathered at once, with a long program. A slow answer then looks like a wrong clock, and a
-server that is restarting like a blocked port. These programs are short, and run on connections that are already open.
+The facts of all hosts are gathered at the same time, with a long shell program. A slow answer then looks like a wrong
+clock, and a server that is just restarting looks like a blocked port. The second measurements here are more reliable,
+because their programs are short and run on SSH connections that are already open.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ _LIST_LISTENERS = 'ss -Hltnp | while read -r _ _ _ _local _ _process; do tell li
 
 
 def confirm_findings(run: Run) -> None:
-    """Correct the run's deep facts with a second measurement. No host is asked if nothing looks wrong."""
+    """Measure suspicious clocks and blocked ports again, and correct `run.facts`. Does nothing if all looks right."""
     if clock.needs_measuring_again(run.cluster, run.facts):
         _read_clocks_again(run)
 
@@ -39,7 +40,10 @@ def confirm_findings(run: Run) -> None:
 
 
 def _read_clocks_again(run: Run) -> None:
-    """All hosts are asked, because a slow answer of any of them blurs the median."""
+    """Read each host's clock again, and keep the new reading if it is more precise.
+
+    All hosts are asked, because a slow answer from any of them makes the median imprecise.
+    """
 
     def read_clock(host: Host) -> None:
         reading = ask_one(run, host, _READ_CLOCK, FactsReader, timeout=run.options.host_timeout)
@@ -51,7 +55,7 @@ def _read_clocks_again(run: Run) -> None:
 
 
 def _doubtful_targets(cluster: Cluster, host: Host, everyone: Mapping[str, Facts]) -> Iterator[_Target]:
-    """Yield the ports that a host could not connect to, for which a firewall would be blamed."""
+    """Yield the ports of other hosts that `host` could not connect to, and for which a firewall would be blamed."""
     facts = everyone[host.name]
     for other, port in calls(cluster, host):
         if other.name not in everyone:
@@ -61,12 +65,14 @@ def _doubtful_targets(cluster: Cluster, host: Host, everyone: Mapping[str, Facts
                 yield other, port.number
             case "unreachable":
                 yield other, port.number
-            # Another timeout takes ten seconds, so it is waited for only if the load may explain the first.
+            # Another timeout would take ten seconds, so try again only if a high load may explain the first one.
             case "silent" if is_overloaded(facts) or is_overloaded(everyone[other.name]):
                 yield other, port.number
 
 
 def _connect_again(run: Run, targets: Mapping[str, Sequence[_Target]]) -> None:
+    """Let each host retry its `targets`, and store the new outcomes in its facts."""
+
     def connect(host: Host) -> None:
         program = deep_facts.knock_program((other.address, port) for other, port in targets[host.name])
         answer = ask_one(run, host, program, PrintedValues, timeout=run.options.host_timeout)
@@ -78,7 +84,10 @@ def _connect_again(run: Run, targets: Mapping[str, Sequence[_Target]]) -> None:
 
 
 def _forget_refusals_of_restarted_servers(run: Run, targets: Mapping[str, Sequence[_Target]]) -> None:
-    """Keep a refusal only if the same process listened at the port before and after it."""
+    """Remove a refused connection from the facts if the target's server has restarted in the meantime.
+
+    A refusal points to a firewall only if the same process listened on the port before and after it.
+    """
     refusals = [
         (name, other, port)
         for name, of_host in targets.items()

@@ -1,4 +1,8 @@
-"""Lets a command that has gathered no facts, such as `exec` or `logs`, warn of certificates that expire soon."""
+"""Finds out when the cluster's certificates expire, for commands such as `exec` and `logs` that gather no facts.
+
+The expiry dates are recorded in `certificate_ends`, so that these commands too can warn about certificates that expire
+soon.
+"""
 
 from __future__ import annotations
 
@@ -11,15 +15,20 @@ from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.transport import TransportError, certificate_ends
 
 SECONDS = 10.0
+"""How long to wait for the host's answer."""
 
 
 def look_at_certificates(run: Run) -> None:
-    """Ask one of the run's hosts, unless the command has seen certificates. `bootstrap` renews them all together."""
+    """Ask one of the run's hosts when its certificates expire, unless the command already knows of some.
+
+    One host is enough, because `bootstrap` renews all certificates together.
+    """
     question = certificate_expiry.question(run.cluster)
     hosts = [host for host in run.alive if host.roles]
     if not (question and hosts) or certificate_ends.seen() or run.report.interrupted:
         return
 
-    with suppress(TransportError):  # the command itself has succeeded
+    # The command itself has succeeded, and must not fail because of this extra question.
+    with suppress(TransportError):
         answer = ask_one(run, hosts[0], question, PrintedValues, timeout=SECONDS)
         certificate_ends.note(hosts[0].name, certificate_expiry.read(answer.all("certificates")))

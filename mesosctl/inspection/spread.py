@@ -1,4 +1,7 @@
-"""Apps whose instances all run on one host, although another would suit them: that host takes the whole app down."""
+"""Finds apps whose instances all run on one host, although another host would suit them.
+
+If that host fails, the whole app is down. `mesosctl doctor` shows this as a warning.
+"""
 
 from __future__ import annotations
 
@@ -20,19 +23,21 @@ _CONSTRAINT = '["hostname", "GROUP_BY"]'
 
 
 def warnings(cluster: Cluster) -> list[Problem]:
-    """Asks Marathon and the leading master."""
+    """Ask Marathon and the leading master, and return a warning if any apps depend on a single host."""
     if len(cluster.with_role(Role.AGENT)) < 2 or not cluster.with_role(Role.MARATHON):
         return []
+
     try:
         with closing(ClusterApis(cluster, via_ssh=True)) as apis:
             apps, agents = workloads.read(apis.marathon), apis.master().agents()
     except MesosctlError:
-        return []  # a server that does not answer is a cause of its own
+        # `doctor` reports a server that does not answer as a separate problem.
+        return []
     return on_one_host(apps.values(), agents)
 
 
 def on_one_host(apps: Iterable[AppState], agents: Sequence[Agent]) -> list[Problem]:
-    """One warning for all such apps, or none."""
+    """Return one warning that covers all apps which could be spread over more hosts, or an empty list."""
     found = [(app, others) for app in apps if (others := _other_suitable_hosts(app, agents))]
     if not found:
         return []
@@ -56,7 +61,10 @@ def on_one_host(apps: Iterable[AppState], agents: Sequence[Agent]) -> list[Probl
 
 
 def _other_suitable_hosts(app: AppState, agents: Sequence[Agent]) -> list[str]:
-    """Where one of the instances could run instead, if they all share a host. A deployment is still placing them."""
+    """Return the other hosts on which one of an app's instances could run, if all its instances share a host.
+
+    The result is empty during a deployment, which is still placing the instances.
+    """
     if len(app.active) < 2 or app.deployments or len({instance.host for instance in app.active}) > 1:
         return []
     home = next((agent for agent in agents if app.active[0].is_on(agent)), None)

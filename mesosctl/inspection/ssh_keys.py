@@ -1,4 +1,9 @@
-"""Asks the hosts which of the cluster's SSH keys they have, and in which accounts."""
+"""Searches the authorized_keys files of all accounts on the hosts for the cluster's SSH keys.
+
+mesosctl keeps two marked blocks in those files: one with the operators' keys, and one with the *nodes' key*, with which
+the masters log in to the other hosts. The search finds every key in these blocks, and revoked keys anywhere. The
+`mesosctl keys` commands use it.
+"""
 
 from __future__ import annotations
 
@@ -24,10 +29,11 @@ _QUESTION = r"""{
 	printf '%s\n' "$settings" | sed -n '/ none$/d; s/^authorizedkeyscommand /command\t/p'
 } | sed "s/\t/ /; s/^/$n /"
 """
+"""Shell commands that print the keys, and sshd's AuthorizedKeysCommand. They need the functions of `accounts.sh`."""
 
 
 class Section(StrEnum):
-    """A part of a file of authorized keys."""
+    """The part of an authorized_keys file that a line is in: one of mesosctl's two blocks, or the rest."""
 
     OPERATOR = "operator"
     NODES = "nodes"
@@ -37,7 +43,7 @@ class Section(StrEnum):
 
 @frozen(kw_only=True)
 class KeyPlace:
-    """A line of a file of authorized keys."""
+    """One occurrence of a key: a line in an authorized_keys file on a host."""
 
     host: str
     account: str
@@ -54,19 +60,21 @@ class KeyPlace:
 
 @dataclass(slots=True)
 class KeySearch:
-    """The keys in mesosctl's blocks, and the revoked ones wherever they are."""
+    """The result of searching the hosts: the keys in mesosctl's blocks, and the revoked keys wherever they are."""
 
     places: list[KeyPlace] = field(default_factory=list)
     unsearched: dict[str, list[str]] = field(default_factory=dict)
     """By host, the accounts whose files could not be read in time."""
     commands: dict[str, str] = field(default_factory=dict)
-    """By host, the program that sshd also asks for keys. What it answers is unknown."""
+    """By host, sshd's AuthorizedKeysCommand. The keys that this program supplies cannot be searched."""
     failures: Mapping[str, HostFailure] = field(default_factory=dict)
     """The hosts that did not answer."""
 
 
 @frozen(kw_only=True)
 class ListedKey:
+    """A key, with all the places where the hosts have it."""
+
     kind: str
     """`operator` and `nodes` for this machine's keys, and `other` for the rest."""
     public: str
@@ -83,8 +91,9 @@ class KeyList:
 
 
 def list_keys(run: Run) -> KeyList:
-    """This machine's keys, followed by all others that the hosts have."""
-    run.gather()  # a colleague's revocations are only in the servers' record
+    """Return this machine's two keys, followed by all other keys that the search finds on the hosts."""
+    # The facts are needed because other operators' revocations are stored only on the cluster's servers.
+    run.gather()
     revoked = revoked_lines(resolve_cluster(run.cluster, run.facts, refresh_only=True))
     found = search(run, revoked)
 
@@ -94,6 +103,7 @@ def list_keys(run: Run) -> KeyList:
         places.setdefault(place.key, []).append(place)
 
     def listed(kind: str, public: str, file: Path | None = None) -> ListedKey:
+        """Return a key with its places, and remove those from `places`, so that each key is listed once."""
         key = key_of(public)
         return ListedKey(
             kind=kind, public=public, file=file, is_revoked=key in revoked_keys, places=places.pop(key, ())
@@ -105,7 +115,7 @@ def list_keys(run: Run) -> KeyList:
 
 
 def search(run: Run, revoked: str) -> KeySearch:
-    """Search all accounts of the run's hosts. `revoked` has a public key in each line."""
+    """Search all accounts on the run's hosts for keys. `revoked` has one public key on each line."""
     program = accounts.program(revoked, is_thorough=True) + _QUESTION
     answers: dict[str, PrintedValues] = {}
 
@@ -127,7 +137,7 @@ def search(run: Run, revoked: str) -> KeySearch:
 
 def _places(host: str, answer: PrintedValues) -> Iterator[KeyPlace]:
     for value in answer.all("key"):
-        # Any account can write these lines, and they end up on the operator's terminal.
+        # Any user can write these lines, and they are printed on the operator's terminal, so remove control characters.
         fields = [_printable(text) for text in value.split("\t", 3)]
         section, _, line = fields[-1].partition(" ")
         if len(fields) == 4 and section in tuple(Section):
@@ -142,11 +152,13 @@ def _printable(text: str) -> str:
 
 
 def _own_keys(cluster: Cluster) -> Iterator[tuple[str, str, Path]]:
+    """Yield the kind, the public key and the private key's path for each of this machine's two keys."""
     state = ClusterState(cluster.state_dir)
     yield "operator", cluster.keys.operator_public, state.operator_key
     yield "nodes", cluster.keys.node_public, state.node_key
 
 
 def _without_options(line: str) -> str:
+    """Return a line of authorized_keys without the options before the key. The comment is kept."""
     key = key_of(line)
     return key + line.rpartition(key.rpartition(" ")[2])[2] if key else line

@@ -1,6 +1,10 @@
-"""The status of the cluster: each host is asked in one round trip, and the components judge the answers.
+"""Gathers the status of a cluster, for `mesosctl status` and for other commands that need to know its health.
 
-Fields of `systemctl show`: systemctl(1), org.freedesktop.systemd1(5).
+Each host runs one shell program that queries systemd and all of the host's services. The *components* (ZooKeeper, the
+masters, the agents, Marathon …) each contribute a part of that program, and parse its answer into a *standing*: the
+state of their service on that host. Each then combines the standings of all hosts into its *health*.
+
+The fields of `systemctl show` are described in systemctl(1) and org.freedesktop.systemd1(5).
 """
 
 from __future__ import annotations
@@ -43,21 +47,25 @@ UNKNOWN_VERSION = "unknown version"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterStatus:
+    """The status of each host that was asked, and the health of each component."""
+
     hosts: tuple[HostStatus, ...]
     """In the inventory's order."""
     healths: Mapping[str, Health | None] = field(default_factory=dict)
     """The health of each component, by its key in the JSON document. None if the cluster does not have it, or if not
     all of its hosts were asked."""
     out_of_date: Problem | None = None
-    """What this control machine lacks."""
+    """Set if the inventory or the secrets on this machine are out of date."""
     disasters: tuple[Problem, ...] = ()
-    """Empty unless `with_disasters` has looked for them."""
+    """ZooKeeper's lost data or lost quorum. This is empty unless `with_disasters` has looked for them."""
     unlisted: tuple[Problem, ...] = ()
-    """The leader and the agents that the inventory lacks."""
+    """A problem for each registered agent, and for a leading master, that the inventory does not list."""
 
     @property
     def green(self) -> bool:
-        """Whether the cluster works, no certificate is in its last days, and no restore holds an app stopped."""
+        """Whether all is well: the cluster works, no certificate is about to expire, and no restore keeps an app
+        stopped.
+        """
         return self.is_working and not self.in_last_days and not self.held_apps
 
     @property
@@ -68,8 +76,10 @@ class ClusterStatus:
 
     @property
     def is_working(self) -> bool:
-        """Whether every service runs, is enabled, is in its quorum, is registered, and could start again, and no
-        disk is full. The state of apps does not count."""
+        """Whether all services and components are healthy, and no disk is full. The state of apps does not count.
+
+        A healthy service runs, is enabled, is in its quorum or registered, and could start again.
+        """
         return (
             not self.disasters
             and all(works(host) and not _cannot_run_some_apps(host) for host in self.hosts)
@@ -85,7 +95,7 @@ class ClusterStatus:
 
     @property
     def held_apps(self) -> tuple[HeldApp, ...] | None:
-        """The apps and pods that a restore holds stopped. None if Marathon does not say."""
+        """The apps and pods that a restore keeps stopped, or None if Marathon does not report them."""
         marathons = self.healths.get("marathon")
         return marathons.held_apps if isinstance(marathons, Marathons) else None
 
@@ -100,11 +110,11 @@ class ClusterStatus:
 
     @property
     def trouble(self) -> bool:
-        """The component lacks something that usually comes soon after its start."""
+        """Whether some component still lacks something that usually follows soon after its start."""
         return any(health and health.describe(frozenset()).trouble for health in self.healths.values())
 
     def document(self) -> dict[str, Any]:
-        """As JSON: `hosts`, and the health of each component."""
+        """Return the status as a JSON document, with the hosts, the problems and the health of each component."""
         probes = {component.probe.summary_key: component.probe for component in COMPONENTS}
         return {
             "hosts": [_document(host) for host in self.hosts],
@@ -118,7 +128,7 @@ class ClusterStatus:
 
 
 def works(host: HostStatus) -> bool:
-    """Whether each service of a host does its work, and could start again."""
+    """Whether each service of a host does its work and could start again, and no certificate has expired."""
     return (
         not host.failure
         and all(service.state == "active" and service.enabled for service in host.services)
@@ -129,7 +139,10 @@ def works(host: HostStatus) -> bool:
 
 
 def _cannot_run_some_apps(host: HostStatus) -> bool:
-    """Such an agent still `works`, so that it can be patched, but it lacks a volume or its Docker engine."""
+    """Whether the host's agent lacks a volume or its Docker engine.
+
+    Such a host still counts as working in `is_host_working`, so that it can be patched.
+    """
     agent = host.standings.get(Role.AGENT)
     return isinstance(agent, AgentState) and (bool(agent.set_aside) or agent.docker_stopped)
 
@@ -155,7 +168,10 @@ def _document(host: HostStatus) -> dict[str, Any]:
 
 
 def gather(run: Run) -> ClusterStatus:
-    """Ask the hosts of a run, in one round trip each."""
+    """Query the hosts of a run, with one round trip each, and return the cluster's status.
+
+    A host that cannot be reached gets a status that has only its failure.
+    """
     cluster = run.cluster
 
     def body(host: Host) -> str:
@@ -192,21 +208,26 @@ def gather(run: Run) -> ClusterStatus:
 
 
 def with_disasters(run: Run, status: ClusterStatus) -> ClusterStatus:
-    """Look for lost data and a lost quorum. That takes the hosts' facts, which a cluster without symptoms is spared."""
+    """Return the status with `disasters` filled in: whether ZooKeeper has lost its data or its quorum.
+
+    That needs the hosts' full facts, which take time to gather. So nothing is done if the cluster works and no
+    framework is disconnected.
+    """
     standings = (standing for host in status.hosts for standing in host.standings.values())
     has_orphans = any(isinstance(standing, MasterState) and standing.disconnected for standing in standings)
     if not status.healths.get("ensemble") or (status.is_working and not has_orphans):
         return status
+
     if not run.facts:
         run.gather()
     return replace(status, disasters=disasters.diagnose(run.cluster, run.facts, run.report.failures))
 
 
 def once_settled(look: Callable[[], ClusterStatus]) -> ClusterStatus:
-    """Return the status after a start, once waiting cannot improve it.
+    """Call `fetch_status` until waiting can no longer improve the status of a cluster that has just started.
 
-    A new leader of Marathon subscribes a moment late. Overloaded masters may hold another election, after which the
-    agents have to register again.
+    Returns the last status. Waiting helps in two cases. A new Marathon leader subscribes to the master a moment after
+    it starts. And overloaded masters may hold another election, after which the agents have to register again.
     """
     saw_election = False
 
@@ -233,7 +254,7 @@ def _runs_a_master(status: ClusterStatus) -> bool:
 
 
 def read(answer: PrintedValues, host: Host, mask: Callable[[str], str] = str) -> HostStatus:
-    """The status in a host's answer; `mask` hides secrets in its services' messages."""
+    """Parse a host's answer into its status, including its problems. `mask` hides secrets in the services' messages."""
     uptime = float(answer.first("uptime") or 0)
     host_status = HostStatus(
         host=host.name,
@@ -247,39 +268,56 @@ def read(answer: PrintedValues, host: Host, mask: Callable[[str], str] = str) ->
         disks=disks.read(answer),
         certificates=certificate_expiry.read(answer.all("certificates")),
     )
+
     problems = (replace(problem, hosts=(host.name,)) for problem in _problems(answer, host_status, mask))
     return replace(host_status, problems=tuple(problems))
 
 
 def _problems(answer: PrintedValues, host_status: HostStatus, mask: Callable[[str], str]) -> Iterator[Problem]:
+    """Yield the problems that a host's answer shows. The caller fills in the host's name.
+
+    These are full disks, a replaced Python, each component's own problems, a stopped Docker, and services that are
+    suspended or keep exiting.
+    """
     yield from disks.full(host_status.disks)
+
     if python := answer.first("python_replaced"):
         yield interpreter.failure(python)
-        return  # the reason why services exit
+        # That is why the services exit, so the other problems would be symptoms.
+        return
+
     for component in COMPONENTS:
         if standing := host_status.standings.get(component.role):
             yield from component.probe.problems(standing)
+
     agent = host_status.standings.get(Role.AGENT)
     if isinstance(agent, AgentState) and agent.docker_stopped:
         message = "Docker is not running, so no app with an image starts here"
         yield Problem(DOCKER_STOPPED, (), message, start_docker([host_status.host]))
+
     for service in answer.all("stopped"):
         message = f"service {service}: its process was stopped by a signal (SIGSTOP), although it appears to be running"
         fix = f"resume it: mesosctl exec --limit {host_status.host} -- systemctl kill --signal=CONT {service}"
         yield Problem("stopped", (), message, fix, title="service is suspended")
+
     roles = {component.service: component.role for component in COMPONENTS}
     complaints = answer.pairs("complaint")
     for service in answer.all("exits"):
         standing = host_status.standings.get(roles[service])
         if standing and standing.state.works:
-            continue  # it was restarted a moment ago, and works now
+            # It exited a moment ago, but has been restarted and works now.
+            continue
         yield _exiting(host_status.host, service, [mask(line) for name, line in complaints if name == service])
 
 
 def _exiting(host: str, service: str, log: Sequence[str]) -> Problem:
-    """The problem of a service that keeps exiting. Apache's programs give their reasons only in their logs."""
+    """Return the problem of a service that keeps exiting, with a reason from its last `log` lines.
+
+    Apache's programs report their reasons only in their logs.
+    """
     error = why_exiting(host, service, log)
     problem = Problem(error.cause, (), error.what, error.fix or "", title="service keeps exiting")
+
     if error.cause == NO_SPACE:
         return replace(problem, title="full disk", fix=disks.MAKE_ROOM)
     if any("Incompatible agent info" in line for line in log):
@@ -291,9 +329,11 @@ def _exiting(host: str, service: str, log: Sequence[str]) -> Problem:
 
 
 def _state(name: str, text: str, uptime: float) -> ServiceState:
+    """Parse the output of `systemctl show` for a service. `uptime` is the host's, in seconds."""
     fields = dict(part.split("=", 1) for part in text.split() if "=" in part)
     if fields.get("LoadState") != "loaded":
         return ServiceState(name=name, state="missing")
+
     state = fields.get("ActiveState", "inactive")
     entered = int(fields.get("ActiveEnterTimestampMonotonic") or 0) / 1e6
     return ServiceState(

@@ -1,7 +1,8 @@
-"""Finds the hosts that an interrupted upgrade or rollback has left behind.
+"""Finds the hosts on which an interrupted upgrade or rollback is unfinished, for `mesosctl doctor`.
 
-The installed version does not show them, because a host gets its files long before its services restart. Nor is the
-missing mark of completion enough: a run may have been killed after its last restart, and then nothing is left to do.
+The installed version alone does not show that, because a host gets the new files long before its services restart. A
+host's `upgrading` flag is not enough either: the command may have been killed after the last restart, and then nothing
+is left to do.
 """
 
 from __future__ import annotations
@@ -20,6 +21,10 @@ def problems(hosts: Sequence[HostStatus]) -> list[Problem]:
 
 
 def _left_behind(hosts: Sequence[HostStatus]) -> Iterator[tuple[str, str]]:
+    """Yield the name of each host on which the upgrade is unfinished, with the reason.
+
+    Either its services have not restarted yet, or it still has a version that the upgrade has replaced on other hosts.
+    """
     replaced = {host.former_version for host in hosts if host.upgrading and host.version != host.former_version}
     for host in hosts:
         running = [service.name for service in host.services if service.state == "active"]

@@ -1,4 +1,8 @@
-"""Finds a leading master, and registered agents, that the inventory lacks."""
+"""Finds a leading master or registered agents that are part of the cluster, but are not in the inventory.
+
+`mesosctl status` and `doctor` report them, because the inventory is then out of date, or a host was deleted from it
+without `mesosctl remove`.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +20,15 @@ from mesosctl.tasks.mesos.master import unpacked_agents
 
 
 def problems(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Iterator[Problem]:
-    """`answers` are those of the hosts to the questions of `status`."""
+    """Yield a problem for each such host. `answers` has each host's output of the status program, by host name."""
     listed = {alias for host in cluster.hosts for alias in host.aliases}
     listed.update(master_flags(cluster, host)["hostname"] for host in cluster.with_role(Role.MASTER))
     listed.update(agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT))
+
     leaders = {address for answer in answers.values() for address in addresses_in(answer.first("follows"))}
     for address in sorted(leaders - listed):
         yield _problem(cluster, [address], "the leading master")
+
     for answer in answers.values():
         for agent in unpacked_agents(answer.first("slaves")):
             aliases = [str(agent.get("hostname")), *addresses_in(str(agent.get("pid", "")))]
@@ -31,9 +37,14 @@ def problems(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Iterator
 
 
 def _problem(cluster: Cluster, aliases: list[str], what: str) -> Problem:
+    """Return the problem for an unlisted host that is known by `aliases`. `what` says which role it plays.
+
+    If the cached record has the host as a member, its name from there is used.
+    """
     record = read_cached(ClusterState(cluster.state_dir))
     known = [member.name for member in (record.members if record else ()) if {member.name, member.address} & {*aliases}]
     name = known[0] if known else aliases[0]
+
     way_out = "To take the host out" if known else "To take the host out, list it, run `mesosctl bootstrap`, and then"
     return Problem(
         "unlisted",

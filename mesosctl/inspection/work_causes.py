@@ -1,6 +1,8 @@
-"""The causes that show only in the cluster's work: in what Marathon says of apps, and in the probe of the agents.
+"""Finds the causes for `mesosctl doctor` that show in the cluster's work, and not in the state of its services.
 
-An app that is itself at fault is only listed, and the cluster counts as healthy.
+A *cause* is a problem that makes the cluster count as unhealthy. Most causes here come from Marathon's diagnoses of
+troubled apps, and from the test tasks that are launched on the agents (the *probes*). An app that is in trouble through
+its own fault is not a cause: `doctor` only lists it, and the cluster stays healthy.
 """
 
 from __future__ import annotations
@@ -28,26 +30,33 @@ from mesosctl.tasks.ports import calls
 JOB_BLOCKED = "job-blocked"
 
 _LACKS_AGENTS = ("resources", "ports", "constraint", "no-offers")
-"""Causes of waiting that one more agent may remove."""
+"""The reasons for an app to wait that one more agent might remove."""
 _OWN_FAULTS = (
     "port-closed",
     *("constraint", "resources", "ports", "role", "gpus-reserved", "secret", "set-aside"),
     *(UrlReason.BAD_LABEL, UrlReason.TAKEN, UrlReason.PORT_NOT_ALLOWED, UrlReason.OTHER_GROUP),
     *(UrlReason.NO_HTTPS, UrlReason.NO_TASKS, UrlReason.TASKS_UNREACHABLE),
 )
-"""Why an app may wait, or not be served, because of what it asks for. Any other cause is the cluster's fault."""
+"""The reasons for an app to wait or be unreachable that lie in its own definition. All others are the cluster's
+fault.
+"""
 
 
 def drained(status: ClusterStatus) -> tuple[str, ...]:
+    """Return the agents that are drained or being drained."""
     masters = status.healths.get("masters")
     return (*masters.drained, *masters.draining) if isinstance(masters, Masters) else ()
 
 
 def of_apps(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
-    """Agents that apps wait for, although nothing is wrong with their hosts."""
+    """Yield causes for apps that wait for an agent which is drained, or is no longer in the inventory.
+
+    An app may wait because its volume is on that agent, or because it fits nowhere else while an agent is drained.
+    """
     agents = {name for host in cluster.with_role(Role.AGENT) for name in host.aliases}
     bound = [app for app in status.troubled if app.cause == "volume"]
     homeless = [app for app in status.troubled if app.cause in _LACKS_AGENTS]
+
     for host in sorted({host for app in bound for host in app.hosts}):
         apps = [app for app in bound if host in app.hosts]
         if host in drained(status):
@@ -57,13 +66,14 @@ def of_apps(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
         elif host not in agents:
             fix = f"if the host still has its data, add it to the inventory again; {_give_up(apps[0])}"
             yield _of_apps("lost-volume", "a volume is outside the cluster", (host,), apps, fix)
+
     if homeless and (hosts := drained(status)):
         fix = f"if the maintenance is over: {'; '.join(f'mesosctl undrain {host}' for host in hosts[:SHOWN])}"
         yield _of_apps("drained", "apps wait while an agent is drained", hosts, homeless, fix)
 
 
 def of_docker(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) -> Iterator[Problem]:
-    """Agents that accept containers without an engine to run them. The probe does not notice that.
+    """Yield a cause for agents that accept Docker tasks while their engine is stopped. The probes do not notice that.
 
     An engine that mesosctl does not manage may be stopped on purpose, so it counts only once an app fails or waits
     because of it.
@@ -77,13 +87,17 @@ def of_docker(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatu
         is_needed = cluster.docker.source != "none" or agent_hostname(cluster, host) in failing
         if engine.path and is_needed and not engine.running:
             hosts.append(host.name)
+
     if hosts:
         evidence = "no app with an image starts there"
         yield Problem(DOCKER_STOPPED, tuple(hosts), evidence, start_docker(hosts), title="Docker is not running")
 
 
 def of_cut_off_agents(status: ClusterStatus, explained: Collection[str]) -> Iterator[Problem]:
-    """Agents whose tasks Marathon still counts, although the master cannot reach them."""
+    """Yield a cause for agents that the master cannot reach, but whose tasks Marathon still counts.
+
+    The hosts in `explained` already have another cause, and are left out.
+    """
     states = (host.standings.get(Role.MASTER) for host in status.hosts)
     names = (name for state in states if isinstance(state, MasterState) for name in state.cut_off)
     if hosts := tuple(name for name in dict.fromkeys(names) if name not in explained):
@@ -92,18 +106,21 @@ def of_cut_off_agents(status: ClusterStatus, explained: Collection[str]) -> Iter
 
 
 def of_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collection[str] = ()) -> Iterator[Problem]:
-    """Correct apps that cannot run, in a cluster where nothing else seems wrong.
+    """Yield causes for correctly defined apps that cannot run, one for each reason that Marathon gives.
 
-    `crowded_out` are the ids of those that lack resources only because other tasks have them.
+    This is for a cluster in which nothing else seems wrong. `crowded_out` has the ids of the apps that lack resources
+    only because other tasks are using them.
     """
     by_cause: dict[str, list[Diagnosis]] = {}
     for app in status.troubled:
         if app.cause == "held" and status.held_apps is not None:
-            continue  # `of_standstills` reports a restore's hold, and any other ends by itself
+            # `find_held_apps_and_jobs` reports apps that a restore keeps stopped. Any other hold ends by itself.
+            continue
         lacks_secrets = app.cause == "secret" and not secret_keys.are_used(cluster)
         is_blameless = app.status in (AppStatus.WAITING, AppStatus.UNSERVED) and app.cause not in _OWN_FAULTS
         if lacks_secrets or is_blameless or app.id in crowded_out:
             by_cause.setdefault(app.cause, []).append(app)
+
     for cause, apps in by_cause.items():
         hosts = tuple(sorted({host for app in apps for host in app.hosts}))
         match cause:
@@ -131,7 +148,7 @@ def of_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collecti
 
 
 def of_standstills(status: ClusterStatus) -> Iterator[Problem]:
-    """Yield the apps and jobs that will not run again until somebody acts. `status` shows these too."""
+    """Yield causes for the apps and jobs that will not run again until somebody acts. `status` shows these too."""
     if apps := status.held_apps:
         evidence = _first_lines([f"{app.id}: {app.message}" for app in apps])
         fix = "wait for the restore; if it was interrupted, run the same command again"
@@ -148,6 +165,7 @@ def of_standstills(status: ClusterStatus) -> Iterator[Problem]:
 
 
 def _give_up(app: Diagnosis) -> str:
+    """Return the end of a fix, beginning with "or", that says how to restart an app on an empty volume."""
     if app.kind == "pod" or not app.hosts:
         return f"or destroy {app.id} and run it again, with empty volumes"
     request = f"/v2/apps{app.id}/tasks?wipe=true&host={app.hosts[0]}"
@@ -162,11 +180,12 @@ def _reconnect(host: str) -> str:
 
 
 def of_probes(probes: Iterable[AgentProbe]) -> Iterator[Problem]:
-    """One cause for each way in which probes have failed."""
+    """Yield one cause for each way in which probes have failed: the launch, the log or the port."""
     failed: dict[ProbeVerdict, list[AgentProbe]] = {}
     for probe in probes:
         if probe.failed:
             failed.setdefault(probe.verdict, []).append(probe)
+
     for verdict, alike in failed.items():
         hosts = tuple(probe.host for probe in alike)
         what, fix = (
@@ -178,20 +197,26 @@ def of_probes(probes: Iterable[AgentProbe]) -> Iterator[Problem]:
         elif verdict is ProbeVerdict.PORT:
             what = "a firewall blocks the tasks' ports"
             fix = "open the agent's port range (by default 31000-32000) for Marathon's hosts, which check the tasks"
+
         yield Problem(
             verdict, hosts, "\n".join(f"{probe.host}: {probe.message}" for probe in alike[:SHOWN]), fix, title=what
         )
 
 
 def repeats_probes(cause: Problem, cluster: Cluster, facts: Mapping[str, Facts], probes: Iterable[AgentProbe]) -> bool:
-    """Whether its hosts only miss the tasks' ports that the probes found blocked. Those name the host to repair."""
+    """Whether a cause about blocked connections only repeats what the probes found about the tasks' ports.
+
+    The probes' cause is the better one, because it points to the host whose firewall must be changed.
+    """
     if cause.id != "node-ports":
         return False
+
     blocked = {probe.host for probe in probes if probe.verdict is ProbeVerdict.PORT}
     for name in cause.hosts:
         for other, port in calls(cluster, cluster.host(name)):
             outcome = facts[name].port_probes.get((other.address, port.number), "open")
-            # Nothing has to listen on the first port of a range, so a refusal there is no fault.
+            # `port.last` is set for the range of the tasks' ports. Nothing has to listen on its first port, so a
+            # refused connection is not a fault there.
             is_explained = bool(port.last) and (other.name in blocked or outcome == "refused")
             if outcome != "open" and not is_explained:
                 return False
@@ -199,6 +224,7 @@ def repeats_probes(cause: Problem, cluster: Cluster, facts: Mapping[str, Facts],
 
 
 def of_authority(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
+    """Yield a cause if the cluster's certificate authority has expired, or is about to."""
     for notice in status.expiry_notices(cluster):
         if notice.id == "authority" and notice.severity is Severity.ERROR:
             yield replace(notice, title="expired certificate authority")
@@ -207,12 +233,13 @@ def of_authority(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
 
 
 def of_acme(status: ClusterStatus) -> Iterator[Problem]:
-    """Failed orders of certificates, one cause for each fix."""
+    """Yield causes for the ingress' failed certificate orders. Failures with the same fix share a cause."""
     by_fix: dict[str, list[tuple[str, str]]] = {}
     for host in status.hosts:
         for problem in host.problems:
             if problem.id == acme.CAUSE:
                 by_fix.setdefault(problem.fix, []).append((host.host, problem.text))
+
     for fix, failures in by_fix.items():
         hosts = tuple(dict.fromkeys(host for host, _ in failures))
         evidence = "\n".join(f"{host}: {message}" for host, message in failures[:SHOWN])
@@ -220,12 +247,12 @@ def of_acme(status: ClusterStatus) -> Iterator[Problem]:
 
 
 def of_set_aside(status: ClusterStatus) -> Iterator[Problem]:
-    """Stored items that a server works without."""
+    """Return the problems about stored apps, volumes or other items that a server could not use, and has set aside."""
     return (problem for host in status.hosts for problem in host.problems if problem.id == set_aside.CAUSE)
 
 
 def _of_apps(id: str, title: str, hosts: tuple[str, ...], apps: Sequence[Diagnosis], fix: str) -> Problem:
-    """A cause whose evidence is what Marathon says of some apps."""
+    """Return a cause whose evidence is Marathon's diagnosis of these apps."""
     evidence = _first_lines([f"{app.id} is {app.status}: {app.message}" for app in apps])
     return Problem(id, hosts, evidence, fix, title=title, apps=tuple(app.id for app in apps))
 

@@ -1,8 +1,11 @@
-"""The preflight check: finds out from the hosts' facts whether they are fit for the cluster. Contacts no host.
+"""The preflight checks of `mesosctl check`, which decide whether the hosts are fit for the cluster.
+
+The checks contact no host. They examine the *facts* that the hosts have already reported. Each result is a `Problem` of
+one host or of the whole cluster, with the severity OK if the check passed.
 
 `host` checks each host by itself, `network` the connections between hosts, and `safety` what `bootstrap` would refuse.
-`all_checks` runs them, and `repair` fixes what can be fixed. This module has what they share, and the list of checks.
-Each result is a `Problem` of one host, or of the whole cluster.
+`all_checks` runs them all, and `repair` fixes what can be fixed. This module has the list of checks, and `HostView`,
+which is their input.
 """
 
 from __future__ import annotations
@@ -22,19 +25,23 @@ SAFETY = "safety"
 
 
 def check_of(result: Problem) -> str:
-    """Return the id of the check that a result belongs to. Those of `safety` have the ids of their refusals."""
+    """Return the id of the check that a result belongs to.
+
+    The results of the check `safety` have other ids, namely those of the refusals that `bootstrap` would make.
+    """
     return result.id if result.id in CHECKS else SAFETY
 
 
 @dataclass(frozen=True, slots=True)
 class HostView:
-    """The input of a check: one host among all that answered."""
+    """The input of a check for one host, with methods that create that host's results."""
 
     cluster: Cluster
     host: Host
     everyone: Mapping[str, Facts]
     """The facts of all hosts that answered, by name."""
     median_clock: ClockOffset
+    """How far the median of all hosts' clocks is ahead of the clock of the machine that runs mesosctl."""
 
     @property
     def facts(self) -> Facts:

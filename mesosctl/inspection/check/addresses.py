@@ -1,4 +1,8 @@
-"""Checks of a host's own address, and of the addresses that Docker's networks hide from it."""
+"""The checks of `mesosctl check` for a host's own address, and for Docker networks that overlap needed addresses.
+
+A host cannot reach an outside address that lies within one of its Docker networks. Each function gets a `HostView`,
+which has the host's inventory entry and reported facts, and returns one result: OK, a warning or an error.
+"""
 
 from __future__ import annotations
 
@@ -11,23 +15,29 @@ from mesosctl.tasks.safety_checks.network import OTHER_NETWORK, binds_address, l
 
 
 def address(view: HostView) -> Problem:
+    """Check that the other hosts can reach the host at its address, and that the cluster is configured with it."""
     cluster, host, mark = view.cluster, view.host, view.facts.identity.record
     if reason := wrong_address(cluster, host, view.facts):
         report = view.error if binds_address(cluster, host) else view.warning
         return report("address", reason, lines_to_write(cluster, [host], view.everyone))
-    if host.place and mark and host.address not in mark.addresses:  # it has followed its name, for example
+    # The address was discovered and has changed since the last bootstrap, for example because its DNS record has.
+    if host.place and mark and host.address not in mark.addresses:
         return view.error("address", f"the cluster is not configured with its address {host.ip}", "mesosctl bootstrap")
+
     if not view.facts.network.addresses:
         return view.ok("address", "not compared: the host has no `ip`")
     return view.ok("address", f"the other hosts reach it at {host.ip}" if host.place else f"it has {host.address}")
 
 
 def docker_network(view: HostView) -> Problem:
+    """Check that no Docker network on an agent contains an address that the host needs to reach."""
     if not view.host.has(Role.AGENT) or view.cluster.docker.source == "none":
         return view.ok("docker-network", "not managed")
+
     hidden = bridge.hidden(view.cluster, view.facts)
     if not hidden:
         return view.ok("docker-network", "hides no address that the host needs")
+
     clashes = "; ".join(f"{network} contains {some(names, 'addresses')}" for network, names in hidden.items())
     if replacement := bridge.replacement(view.cluster, view.facts):
         return view.ok("docker-network", f"Docker's default {clashes}; bootstrap will give the bridge {replacement}")

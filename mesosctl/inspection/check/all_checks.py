@@ -1,4 +1,9 @@
-"""Runs all checks, and has those that are too small for a module of their own."""
+"""Runs the preflight checks on the facts that the hosts have reported, and returns their results.
+
+`run_all_checks` is for `mesosctl check`. `run_fault_checks` is the subset that `mesosctl doctor` needs. Each result is
+a `Problem`, with the severity OK if the check passed. The few checks that are too small for a module of their own are
+here too.
+"""
 
 from __future__ import annotations
 
@@ -41,13 +46,15 @@ def findings(
     failures: Mapping[str, HostFailure],
     unchecked: Mapping[str, Facts] = MappingProxyType({}),
 ) -> list[Problem]:
-    """All findings, host by host in the inventory's order and in the order of CHECKS; those of the cluster come last.
+    """Return the results of all checks, sorted by host and then by check. Those of the whole cluster come last.
 
-    `facts` are the deep facts of the hosts that answered, `failures` says why others did not; hosts that are in
-    neither were not asked. `unchecked` are the facts of hosts that are not checked, but share data with those that are.
+    `facts` has the detailed facts of the hosts that answered, and `failures` says why others did not. A host that is in
+    neither was not asked. `unchecked` has the facts of hosts that are not checked themselves, but share data with those
+    that are.
     """
     all_facts = {**unchecked, **facts}
     cluster = resolve_cluster(cluster, all_facts)
+
     results = list(_of_hosts(cluster, facts, failures, _host_findings))
     results.append(_authentication(cluster))
     results += clock.judge_control_machine(facts)
@@ -58,13 +65,17 @@ def findings(
     results += zookeeper_tls.findings(cluster, all_facts)
     results += security.findings(cluster, all_facts)
     results += safety.findings(cluster, facts, results, unchecked)
+
     host_order: dict[tuple[str, ...], int] = {(host.name,): place for place, host in enumerate(cluster.hosts)}
     last = len(host_order)
     return sorted(results, key=lambda result: (host_order.get(result.hosts, last), CHECKS.index(check_of(result))))
 
 
 def faults(cluster: Cluster, facts: Mapping[str, Facts], failures: Mapping[str, HostFailure]) -> list[Problem]:
-    """The findings of those checks that can explain a fault of a running cluster. They need no `PREREQUISITES`."""
+    """Return the results of only those checks that can explain a fault of a running cluster.
+
+    These checks do not need the additional facts of `Extra.PREREQUISITES`.
+    """
     return list(_of_hosts(resolve_cluster(cluster, facts), facts, failures, _host_faults))
 
 
@@ -74,6 +85,7 @@ def _of_hosts(
     failures: Mapping[str, HostFailure],
     check: Callable[[HostView], Iterator[Problem]],
 ) -> Iterator[Problem]:
+    """Yield the results of `check` for each host that answered, and the login failure of each host that did not."""
     median_clock = clock.median_offset(facts)
     for host in cluster.hosts:
         if host.name in failures:
@@ -83,14 +95,19 @@ def _of_hosts(
 
 
 def _authentication(cluster: Cluster) -> Problem:
-    """Passwords: a cluster works without them, but the operator should know what that allows."""
+    """Check whether any service accepts changes without a password.
+
+    That is only a warning. The cluster works, but the operator should know what anyone could do to it.
+    """
     risks = []
     for action, ports in open_ports(cluster).items():
         any_port = either([f"{port.number} ({port.what})" for port in ports])
         risks.append(f"anyone who can connect to {any_port} can {action}")
+
     if not risks:
         message = "every service requires a password for changes"
         return Problem("authentication", (), message, severity=Severity.OK)
+
     scripts = "; masters and agents answer ?jsonp= with scripts, which web pages can load"
     return Problem(
         "authentication",
@@ -102,13 +119,18 @@ def _authentication(cluster: Cluster) -> Problem:
 
 
 def _volume_trash(cluster: Cluster) -> Iterator[Problem]:
-    """Only the bundled agent has a trash. An explicit `0secs` is the operator's decision."""
+    """Warn if agents delete a destroyed persistent volume at once, instead of keeping it in their trash for a while.
+
+    Only mesosctl's own agent has a trash. An explicit `volume_retention: 0secs` is the operator's decision, and passes.
+    """
     if not cluster.can(Capability.TRASH) or not cluster.with_role(Role.AGENT):
         return
+
     if cluster.volume_retention:
         message = f"agents keep destroyed persistent volumes for {cluster.volume_retention}"
         yield Problem("volume-trash", (), message, severity=Severity.OK)
         return
+
     yield Problem(
         "volume-trash",
         (),
@@ -119,6 +141,7 @@ def _volume_trash(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _unreached(host: Host, failure: HostFailure) -> Iterator[Problem]:
+    """Yield the results of the checks `ssh` and `sudo` for a host whose facts could not be gathered."""
     sudo_failed = failure.cause.startswith("sudo")
     if sudo_failed:
         yield Problem("ssh", (host.name,), "logged in", severity=Severity.OK)
@@ -126,8 +149,10 @@ def _unreached(host: Host, failure: HostFailure) -> Iterator[Problem]:
 
 
 def _host_findings(view: HostView) -> Iterator[Problem]:
+    """Yield the results of all checks for one host that answered."""
     ssh = view.host.ssh
     yield view.ok("ssh", f"logged in as {ssh.user}")
+
     if view.facts.sudo_logs_input:
         yield view.warning(
             "sudo",
@@ -136,6 +161,7 @@ def _host_findings(view: HostView) -> Iterator[Problem]:
         )
     else:
         yield view.ok("sudo", f"{ssh.user} becomes root with sudo" if ssh.sudo else f"{ssh.user} is root")
+
     yield from host_checks.findings(view)
     yield from mounts.findings(view)
     yield addresses.docker_network(view)
@@ -147,6 +173,7 @@ def _host_findings(view: HostView) -> Iterator[Problem]:
 
 
 def _host_faults(view: HostView) -> Iterator[Problem]:
+    """Yield the results of those checks of one host that can explain a fault of a running cluster."""
     yield host_checks.cgroups(view)
     yield addresses.address(view)
     yield from network.findings(view)
@@ -154,6 +181,7 @@ def _host_faults(view: HostView) -> Iterator[Problem]:
 
 
 def _certificates(view: HostView) -> Iterator[Problem]:
+    """Yield a warning or error for the host's certificates that expire, or else an OK result."""
     notices = certificate_expiry.notices(view.cluster, {view.host.name: view.facts.certificates})
     for notice in notices:
         yield replace(notice, id="certificates")

@@ -1,7 +1,10 @@
-"""Compares the clocks of the hosts with each other, and with the control machine's.
+"""The check of `mesosctl check` that the hosts' clocks agree with each other, and with the control machine's.
 
-A host reads its clock at some moment between the question and the answer, and on an overloaded host those are seconds
-apart. So each offset is a range, and a clock is wrong only if the whole range is beyond the limit.
+The control machine is where mesosctl runs. A host's `Facts.clock` is how many seconds its clock is at least ahead of
+that machine's. Each host is compared with the median of all hosts.
+
+A host reads its clock at some moment between the question and the answer, which can be seconds apart if it is
+overloaded. So each offset is a range, and a clock counts as wrong only if the whole range is beyond the limit.
 """
 
 from __future__ import annotations
@@ -21,14 +24,17 @@ OWN_CLOCK_SECONDS = 60
 
 
 class ClockOffset(NamedTuple):
-    """By how many seconds one clock is ahead of another: at least, and at most."""
+    """The range of seconds by which one clock is ahead of another."""
 
     least: float = 0.0
     most: float = 0.0
 
     @property
     def certain(self) -> float:
-        """The part of the offset that slow answers cannot explain. It is negative for a clock that is behind."""
+        """The end of the range that is closest to zero, or 0 if the range includes zero.
+
+        Slow answers cannot explain this part of the offset. It is negative for a clock that is behind.
+        """
         return max(self.least, 0.0) + min(self.most, 0.0)
 
 
@@ -43,7 +49,7 @@ def median_offset(facts: Mapping[str, Facts]) -> ClockOffset:
 
 
 def needs_measuring_again(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Whether a clock looks wrong, but was read too slowly to be sure."""
+    """Whether some host's clock looks wrong, but was read too slowly to be sure."""
     of_all = median_offset(facts)
     return any(
         abs(host.clock - of_all.least) > cluster.time.max_skew >= abs(_from_median(host, of_all).certain)
@@ -52,7 +58,7 @@ def needs_measuring_again(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
 
 
 def judge_host(cluster: Cluster, name: str, everyone: Mapping[str, Facts], of_all: ClockOffset) -> Problem:
-    """Return the result for one host's clock. `of_all` is the `median_offset` of `everyone`."""
+    """Return the result for one host's clock. `median_clock` is what `compute_median_offset` returns for `everyone`."""
     limit, offset = cluster.time.max_skew, _from_median(everyone[name], of_all)
     reference = f"the median of {len(everyone)} hosts"
 
@@ -67,7 +73,7 @@ def judge_host(cluster: Cluster, name: str, everyone: Mapping[str, Facts], of_al
 
 
 def judge_control_machine(facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Warn if the hosts agree with each other, but not with the control machine."""
+    """Yield a warning if the control machine's clock is far from the median of the hosts' clocks."""
     hosts_ahead = median_offset(facts).certain
     if abs(hosts_ahead) <= OWN_CLOCK_SECONDS:
         return
@@ -82,6 +88,7 @@ def judge_control_machine(facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _from_median(host: Facts, of_all: ClockOffset) -> ClockOffset:
+    """Return the range by which a host's clock is ahead of the median."""
     return ClockOffset(host.clock - of_all.most, host.clock + host.clock_uncertainty - of_all.least)
 
 

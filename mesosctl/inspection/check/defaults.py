@@ -1,4 +1,9 @@
-"""Suggests the latest edition of the defaults to a cluster that lacks it, and says which defaults are left out."""
+"""The check of `mesosctl check` that a cluster uses the latest edition of the inventory's defaults.
+
+An *edition* is a set of default settings, which the inventory selects with its key `defaults`. An existing cluster
+keeps its edition when mesosctl is upgraded. The check lists the settings that the latest edition would add, and says
+how to switch to it.
+"""
 
 from __future__ import annotations
 
@@ -14,17 +19,24 @@ _EXPLAINED = "docs/inventory.md#defaults says what that changes"
 
 
 def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Yield a warning if the latest edition would add settings to the cluster, and otherwise an OK result.
+
+    A cluster that has neither an edition nor agents gets no result.
+    """
     if cluster.defaults:
         yield _of_edition(cluster, facts)
         return
+
     if not cluster.with_role(Role.AGENT):
         return
-    missing = sorted(cluster.origins.missing_defaults - {"secure"})  # the check `authentication` is about that
+    # `secure` is left out, because the check `authentication` reports it.
+    missing = sorted(cluster.origins.missing_defaults - {"secure"})
     missing += [key for key in _gained(cluster, facts) if key not in missing]
     if not missing:
         yield _passed("the inventory has the settings for production")
         return
-    # The master refuses a new principal of a running Marathon, except while the cluster is being secured.
+
+    # Recommend `mesosctl secure` first. The master refuses a new principal for a running Marathon at any other time.
     first = "" if cluster.secure else "run mesosctl secure, then "
     more = "" if cluster.with_role(Role.INGRESS) else ". For host names and HTTPS, give a host the role ingress"
     yield Problem(
@@ -37,6 +49,7 @@ def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _of_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem:
+    """Return the result for a cluster that already has an edition."""
     owner = "cluster" if cluster.origins.omits_edition else "inventory"
     present = f"the {owner} has edition {cluster.defaults} of the defaults"
     notes = origins.notes(cluster.origins.left_out)
@@ -55,7 +68,7 @@ def _of_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem:
 
 
 def _gained(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
-    """The keys that the editions after the first would add to what the cluster has."""
+    """Return the inventory keys that the latest edition would set, and the cluster's current edition does not."""
     keys = in_edition(cluster, LATEST).origins.edition - cluster.origins.edition
     if _has_own_marathon(cluster, facts):
         keys -= {"marathon.flags.enable_features"}
@@ -63,16 +76,21 @@ def _gained(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
 
 
 def _has_own_marathon(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
+    """Whether some host runs a Marathon that the operator has installed, instead of mesosctl's."""
     return any(has_own_marathon(cluster, host, facts[host.name]) for host in cluster.hosts if host.name in facts)
 
 
 def _finalizing(facts: Mapping[str, Facts]) -> str:
+    """Return the words that tell the operator to finalize an upgrade first, or "" if no host can still roll back."""
     can_roll_back = any(of_host.can_roll_back for of_host in facts.values())
     return "after mesosctl upgrade --finalize, " if can_roll_back else ""
 
 
 def ignored_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Only the hosts know which Marathon runs, so validation cannot say this."""
+    """Warn if `marathon.secrets` is set for a Marathon that the operator has installed, where it has no effect.
+
+    Validating the inventory cannot find this, because only the hosts know which Marathon runs.
+    """
     if cluster.marathon.secrets and _has_own_marathon(cluster, facts):
         message = f"marathon.secrets has no effect on your own Marathon in {cluster.marathon.home}"
         yield Problem("defaults", (), message, "remove it from the inventory", severity=Severity.WARNING)

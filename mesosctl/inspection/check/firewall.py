@@ -1,4 +1,8 @@
-"""The check of a host's own firewall."""
+"""The check of `mesosctl check` for a host's own firewall (firewalld or ufw).
+
+The firewall must let the cluster's traffic in, and should not open the cluster's internal ports to everybody. The
+functions get a `HostView`, which has the host's inventory entry and reported facts.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +16,7 @@ from mesosctl.tasks.firewall.exposure import ExposedPort, exposures
 
 
 def findings(view: HostView) -> Iterator[Problem]:
+    """Yield the results for one host. There is no OK result if the firewall exposes an internal port."""
     exposed = [_exposed(view, exposure) for exposure in exposures(view.cluster, view.host, view.facts)]
     for result in _admits_the_cluster(view):
         if not exposed or result.severity is not Severity.OK:
@@ -29,8 +34,10 @@ def _exposed(view: HostView, exposure: ExposedPort) -> Problem:
 
 
 def _admits_the_cluster(view: HostView) -> Iterator[Problem]:
+    """Yield whether the host's firewall lets the cluster's traffic in, or will after `mesosctl bootstrap`."""
     cluster, host, facts = view.cluster, view.host, view.facts
     active = facts.firewall.active
+
     if not active:
         yield view.ok("firewall", "neither firewalld nor ufw is active")
     elif not rules.is_managed(cluster):
@@ -46,7 +53,7 @@ def _admits_the_cluster(view: HostView) -> Iterator[Problem]:
         yield from (view.error("firewall", problem, fix) for problem, fix in problems)
     elif missing := rules.missing(cluster, host, facts):
         message = f"{active}: bootstrap will open {rules.summary(missing)}"
-        # On an installed host, a running service may already be cut off.
+        # Missing rules are normal before the first bootstrap. On an installed host, they may already cut a service off.
         yield view.warning("firewall", message, "mesosctl bootstrap") if facts.enabled else view.ok("firewall", message)
     else:
         yield view.ok("firewall", f"{active} has the cluster's rules")

@@ -1,4 +1,9 @@
-"""Checks of one host by itself: system, software, memory, disk."""
+"""The checks of `mesosctl check` that concern one host by itself: its system, software, memory and disks.
+
+Each check gets a `HostView`, which has the host's inventory entry and the facts that it has reported. It returns one
+result: OK, a warning or an error. "Bundled" refers to mesosctl's own Mesos and Marathon, which are written in Python.
+Clusterd is a fork of Apache Mesos.
+"""
 
 from __future__ import annotations
 
@@ -25,6 +30,7 @@ SYSTEM_MB = 256
 DISK_LEAST_MB = 500
 """Below this, packages cannot be installed, and services that keep data soon fail."""
 DISK_ENOUGH_MB = 2048
+"""Less free space than this gets a warning."""
 OLDEST_JAVA = 8
 """ZooKeeper 3.6 to 3.9 needs Java 8 or later."""
 HARDENING = {
@@ -38,15 +44,18 @@ HARDENING = {
         "keep logging in with an RSA or ECDSA key of your own (ssh.key), and try one host first, with mesosctl verify",
     ),
 }
+"""The warning and the advice for each hardening feature of a host that can interfere with mesosctl."""
 
 
 def findings(view: HostView) -> Iterator[Problem]:
-    """The results for one host."""
+    """Yield the result of each check in this module, except `check_cgroups`, which is run separately."""
     for look in (_lock, _os, _tools, _hardening, _python, _java, _docker, _memory, _disk, _selinux):
         yield look(view)
 
 
 def _lock(view: HostView) -> Problem:
+    """Warn if another run of mesosctl currently holds the host's lock."""
+    # The lock is `RUN MACHINE EXPIRY PID OWNER`, or "" if there is none. It expires by the host's clock.
     run, _, expiry, _, owner = [*view.facts.lock.split(" ", 4), "", "", "", "", ""][:5]
     now = time.time() + view.facts.clock
     if expiry.isdigit() and int(expiry) > now:
@@ -58,8 +67,10 @@ def _lock(view: HostView) -> Problem:
 
 
 def _os(view: HostView) -> Problem:
+    """Check that the operating system is of the Debian or RHEL family, and has a package manager that can work."""
     facts = view.facts
     name = f"{facts.os_id} {facts.os_version}".strip() or "an unknown system"
+
     if not facts.family:
         return view.error(
             "os",
@@ -68,6 +79,7 @@ def _os(view: HostView) -> Problem:
         )
     if not facts.package_manager:
         return view.error("os", f"{name} has no apt, dnf or yum", "install the package manager of the distribution")
+
     if (facts.os_id, facts.os_version.partition(".")[0]) == ("centos", "7"):
         return view.warning(
             "os",
@@ -93,6 +105,7 @@ def _hardening(view: HostView) -> Problem:
 
 
 def _python(view: HostView) -> Problem:
+    """Check that a host which runs the bundled programs has a suitable Python, or can get one."""
     wanted = python_of(view.facts)
     if not runs_bundled(view.cluster, view.host, view.facts):
         return view.ok("python", f"{view.facts.python or 'none'}, not needed")
@@ -102,9 +115,11 @@ def _python(view: HostView) -> Problem:
             f"the host has {view.facts.python or 'no Python'}, but the runtime needs 3.11 or newer",
             "install one as python3.11, python3.12 or later, or set another distribution in the inventory",
         )
+
     if view.facts.replaced_python:
         failure = interpreter.failure(view.facts.replaced_python)
         return view.error("python", failure.text, failure.fix)
+
     present = dict(view.facts.pythons).get(wanted.path)
     if not present:
         fix = "bootstrap or `mesosctl check --fix` will install it"
@@ -115,6 +130,7 @@ def _python(view: HostView) -> Problem:
 
 
 def _java(view: HostView) -> Problem:
+    """Check that a host which needs Java has a recent enough version, or will get one."""
     version, package = view.facts.java, view.cluster.java.package
     if not java.is_needed(view.cluster, view.host, view.facts):
         return view.ok("java", "not needed")
@@ -130,15 +146,20 @@ def _java(view: HostView) -> Problem:
 
 
 def java_release(version: str) -> int:
-    """The major release of a Java version: 8 for 1.8.0_392, 17 for 17.0.21, 0 if it cannot be parsed."""
+    """Return the major release of a Java version: 8 for 1.8.0_392, 17 for 17.0.21, and 0 if it cannot be parsed."""
     match = re.match(r"(?:1\.)?(\d+)", version)
     return int(match[1]) if match else 0
 
 
 def _docker(view: HostView) -> Problem:
+    """Check that an agent which runs Docker tasks has an engine or will get one.
+
+    Also warns if the engine's version would not trust a private registry's CA when it asks for a token.
+    """
     wanted = "docker" in view.cluster.agent(view.host).containerizers
     if not view.host.has(Role.AGENT):
         return view.ok("docker", "not needed")
+
     engine, managed = view.facts.docker_engine, docker_repository.source(view.cluster, view.facts) != "none"
     if untrusted := registries.untrusted_for_tokens(view.cluster, engine):
         return view.warning(
@@ -147,10 +168,12 @@ def _docker(view: HostView) -> Problem:
             f"{', '.join(untrusted)} may fail with an unknown authority; Harbor and GitLab use tokens",
             "update Docker to 29.5 or later; or add the authority to proxy.ca, which the whole host trusts",
         )
+
     known = view.facts.docker or (engine.description if engine.path else "")
     if installed := docker.found_engine(view.cluster, view.facts) or known:
         starts = managed and engine.path and not engine.running
         return view.ok("docker", f"{installed}; it is stopped, and bootstrap will start it" if starts else installed)
+
     if managed:
         return view.ok("docker", "will be installed")
     if not wanted:
@@ -175,13 +198,16 @@ def _memory(view: HostView) -> Problem:
 
 
 def _disk(view: HostView) -> Problem:
+    """Check the free space in the directories that the cluster uses. If any is short, only those are listed."""
     free = view.facts.disk_free_mb
     if not free:
         return view.warning("disk", "the host does not report its free space", "check it with df")
+
     short = {path: size for path, size in free.items() if size < DISK_ENOUGH_MB}
     text = ", ".join(f"{size} MB free in {path}" for path, size in (short or free).items())
     if not short:
         return view.ok("disk", text)
+
     fix = f"free {DISK_ENOUGH_MB} MB for packages, data and logs"
     if min(short.values()) < DISK_LEAST_MB:
         return view.error("disk", f"{text}: too little to install anything, or to keep data", fix)
@@ -189,11 +215,16 @@ def _disk(view: HostView) -> Problem:
 
 
 def cgroups(view: HostView) -> Problem:
-    """Whether the host has the control groups that its agent needs."""
+    """Check that the host has the control groups that its agent needs.
+
+    Clusterd needs cgroup v2 and certain flags. Apache Mesos needs v1, unless it is set up to use no control groups. The
+    bundled agent works with either, but needs the memory controller to enforce memory limits.
+    """
     cgroup, agent = view.facts.cgroup, view.cluster.agent(view.host)
     apache = view.host.has(Role.AGENT) and not view.cluster.can(Capability.ANY_CGROUP_VERSION)
     without_cgroups = agent.containerizers == ("mesos",) and agent.flags.get("systemd_enable_support") == "false"
     is_clusterd = apache and clusterd.runs_on(view.cluster, view.facts)
+
     if is_clusterd and cgroup in ("v1", "hybrid"):
         return view.warning(
             "cgroups",
@@ -206,6 +237,7 @@ def cgroups(view: HostView) -> Problem:
             f"Clusterd's agent or its Docker tasks fail with the defaults of {', '.join(missing)}",
             "set `distribution: {name: clusterd, mirror: none}`, which sets these flags",
         )
+
     if cgroup == "v2" and apache and not is_clusterd and not without_cgroups:
         return view.error(
             "cgroups",
@@ -215,6 +247,7 @@ def cgroups(view: HostView) -> Problem:
             "set mesos.agent.containerizers to [mesos] and the agent's flag systemd_enable_support to false. Clusterd "
             "runs Docker apps on cgroup v2: distribution: clusterd",
         )
+
     enforces_mem = view.host.has(Role.AGENT) and not apache and view.cluster.tasks.enforce_mem
     if cgroup and enforces_mem and not view.facts.memory_cgroup:
         return view.warning(
@@ -222,6 +255,7 @@ def cgroups(view: HostView) -> Problem:
             "the memory controller is missing or read-only, so `tasks.enforce_mem` has no effect on this host",
             "boot with the kernel argument cgroup_enable=memory; in a container, make /sys/fs/cgroup writable",
         )
+
     if cgroup or not view.host.has(Role.AGENT):
         return view.ok("cgroups", cgroup or "not needed")
     return view.error(

@@ -1,4 +1,8 @@
-"""Checks that a host's file systems let mesosctl write, and programs run."""
+"""The check of `mesosctl check` for the mount options of a host's file systems.
+
+It finds read-only file systems that `bootstrap` must write to, and `noexec` on those from which programs must run. The
+functions get a `HostView`, which has the host's inventory entry and reported facts.
+"""
 
 from __future__ import annotations
 
@@ -11,22 +15,27 @@ from mesosctl.tasks.mesos.python import runs_bundled
 
 
 def findings(view: HostView) -> Iterator[Problem]:
-    """The results for one host."""
+    """Yield the host's problems with mount options, or one OK result if it has none."""
     yield from list(_problems(view)) or [view.ok("mounts", "writable, and programs can run")]
 
 
 def _problems(view: HostView) -> Iterator[Problem]:
+    """Yield a result for each read-only mount, and for `noexec` on the programs' folders or the agent's work
+    directory.
+    """
     mounts = view.facts.mounts
     for point in dict.fromkeys(mount.point for mount in mounts.values() if "ro" in mount.options):
-        # Some sites make /usr writable only for installations, and their cluster runs well.
+        # On an installed host this is only a warning: some sites make /usr writable only while they install software.
         report = view.warning if view.facts.enabled and point in ("/usr", "/usr/local", "/opt") else view.error
         message = f"{point} is mounted read-only, and bootstrap has to write there"
         yield report("mounts", message, f"mount -o remount,rw {point}")
+
     noexec = {path: mount.point for path, mount in mounts.items() if "noexec" in mount.options}
     programs = ["/usr/local", *(["/opt"] if runs_bundled(view.cluster, view.host, view.facts) else [])]
     for path in (path for path in programs if path in noexec):
         message = f"{noexec[path]} is mounted with noexec, and the cluster's programs are installed in {path}"
         yield view.error("mounts", message, _allow(noexec[path]))
+
     work_dir = view.cluster.agent(view.host).work_dir
     if view.host.has(Role.AGENT) and work_dir in noexec:
         yield view.warning(

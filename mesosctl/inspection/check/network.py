@@ -1,4 +1,9 @@
-"""Checks of the connections between hosts: clocks, names, ports, firewalls, and the route to the package sources."""
+"""The checks of `mesosctl check` for what connects a host to others: time, DNS names, ports and package sources.
+
+Each check gets a `HostView`, which has the host's inventory entry and the facts that all hosts have reported. It yields
+results that are OK, warnings or errors. The hosts have already tried the lookups and connections while their facts were
+gathered.
+"""
 
 from __future__ import annotations
 
@@ -19,22 +24,24 @@ CLOUD_INIT = "set `manage_etc_hosts: false` in cloud-init's configuration and us
 
 
 def findings(view: HostView) -> Iterator[Problem]:
-    """The results for one host's clock, names and ports."""
+    """Yield the results for one host's clock, name lookups, own ports and connections to other hosts."""
     yield clock.judge_host(view.cluster, view.host.name, view.everyone, view.median_clock)
     for look in (_names, _ports, _node_ports):
         yield from look(view)
 
 
 def prerequisites(view: HostView) -> Iterator[Problem]:
-    """The results for one host's time service and package sources."""
+    """Yield the results for one host's time service and package sources."""
     yield from _time_sync(view)
     yield from _sources(view)
 
 
 def _time_sync(view: HostView) -> Iterator[Problem]:
+    """Check that the host's clock is synchronised, or at least that a time service is running."""
     facts = view.facts
     unit, _, state = facts.time_service.partition(" ")
     running = state == "active"
+
     if facts.container:
         yield view.ok("time-sync", "a container, which uses the clock of its machine")
     elif facts.time_synchronised:
@@ -59,12 +66,13 @@ def _names(view: HostView) -> Iterator[Problem]:
 
 
 def _wrong_names(view: HostView) -> Iterator[Problem]:
-    """Names that resolve to another address than the inventory's."""
+    """Yield a warning if the host resolves other hosts' names to addresses that differ from the inventory's."""
     resolved = view.facts.names
     others = [view.cluster.host(name) for name, addresses in resolved.items() if addresses and name != view.host.name]
     wrong = [host for host in others if is_address(host.address) and host.address != resolved[host.name][0]]
     if not wrong:
         return
+
     told = [f"{host.name} is {resolved[host.name][0]} here, {host.address} in the inventory" for host in wrong]
     fix = "remove the earlier line in /etc/hosts, or correct the DNS entry"
     has_right_lines = all(host.address in resolved[host.name] for host in wrong)
@@ -74,9 +82,14 @@ def _wrong_names(view: HostView) -> Iterator[Problem]:
 
 
 def _unknown_names(view: HostView) -> Iterator[Problem]:
-    """Names that do not resolve, or will not after the next boot."""
+    """Yield a result for the cluster's host names that this host cannot resolve, now or after its next boot.
+
+    That is fine if `bootstrap` has yet to add them to /etc/hosts. It is an error if mesosctl does not manage that file,
+    if the names must come from DNS, or if they have disappeared from the file.
+    """
     unknown = [name for name, addresses in view.facts.names.items() if not addresses and _is_placed(view, name)]
     is_rewritten = view.cluster.hosts_file and view.facts.cloud_init_hosts
+
     if unknown and not view.cluster.hosts_file:
         yield view.error("names", f"{_several(unknown)} cannot be resolved", "set hosts_file: true, or add them to DNS")
     elif of_dns := [name for name in unknown if not has_line(view.cluster.host(name))]:
@@ -94,20 +107,28 @@ def _unknown_names(view: HostView) -> Iterator[Problem]:
 
 
 def _is_placed(view: HostView, name: str) -> bool:
-    """Without its address, the check `address` or `ssh` already fails for that host."""
+    """Whether the named host has an IP address or is already installed.
+
+    If not, the check `address` or `ssh` already fails for it, so its name need not be reported too.
+    """
     host = view.cluster.host(name)
     return is_address(host.ip) or (name in view.everyone and bool(view.everyone[name].enabled))
 
 
 def _is_installed(view: HostView, name: str) -> bool:
-    """Whether bootstrap has written the name into this host's /etc/hosts: it does so before it enables services."""
+    """Whether bootstrap has already written the name into this host's /etc/hosts.
+
+    That is so if both hosts have enabled services, because bootstrap writes the file first.
+    """
     return bool(view.facts.enabled and name in view.everyone and view.everyone[name].enabled)
 
 
 def _ports(view: HostView) -> Iterator[Problem]:
+    """Check that each port on which the host's services will listen is free, or is already used by those services."""
     held = {listener.port: listener for listener in view.facts.listeners}
     free: list[str] = []
     ours: list[str] = []
+
     for port in listening(view.cluster, view.host):
         listener = held.get(port.number)
         if listener is None:
@@ -122,8 +143,10 @@ def _ports(view: HostView) -> Iterator[Problem]:
                 f"{port.number} ({port.what}) is in use by {listener.process}, process {listener.pid}",
                 port_advice(port.program, ".".join(map(str, port.path))),
             )
+
     if view.host.has(Role.NAMES) and (conflict := names_service.port_conflict(view.cluster, view.facts)):
         yield view.error("ports", conflict, names_service.PORT_ADVICE)
+
     told = [
         f"{', '.join(numbers)} {state}"
         for numbers, state in ((ours, "used by the cluster's services"), (free, "free"))
@@ -134,14 +157,19 @@ def _ports(view: HostView) -> Iterator[Problem]:
 
 
 def _is_ours(port: Port, listener: ListeningPort, facts: Facts) -> bool:
+    """Whether the process that listens on a port is the service that belongs there."""
     if port.program == "sshd":
-        # systemd listens in sshd's place if sshd is started by its socket; either way we have logged in through that
-        # port
+        # With socket activation, systemd listens in place of sshd. In any case, we have logged in through this port.
         return listener.process in ("sshd", "systemd", "")
     return port.number in facts.ownership.own_ports
 
 
 def _node_ports(view: HostView) -> Iterator[Problem]:
+    """Check that the host could connect to the ports of other hosts that it needs.
+
+    A connection counts as blocked if it got no answer, or if it was refused although a program listens on that port. It
+    does not count if `bootstrap` will open the port in a managed firewall.
+    """
     port_probes = view.facts.port_probes
     reached, refused, lost = 0, [], []
     for other, port in calls(view.cluster, view.host):
@@ -149,15 +177,19 @@ def _node_ports(view: HostView) -> Iterator[Problem]:
         if how == "open":
             reached += 1
         if other.name not in view.everyone:
-            continue  # it did not answer us either
+            # That host did not answer mesosctl either, so a firewall is not the likely cause.
+            continue
         if port.program == "sshd" and start_scripts.obstacle(view.cluster, view.everyone[other.name]):
-            continue  # only the start scripts would connect, and they cannot log in anyway
+            # Only the start scripts would use this connection, and they could not log in anyway.
+            continue
         if how in ("silent", "unreachable"):
             lost.append((other, port))
         elif how == "refused" and listens_for_others(view.everyone[other.name], port.number):
             refused.append((other, port))
+
     unopened = _opened_by_bootstrap(view, [*lost, *refused])
     lost, refused = ([call for call in blocked if call not in unopened] for blocked in (lost, refused))
+
     if lost:
         yield view.error(
             "node-ports", f"no connection to {_all(lost)}", "open these ports between the hosts in their firewalls"
@@ -174,7 +206,7 @@ def _node_ports(view: HostView) -> Iterator[Problem]:
 
 
 def _opened_by_bootstrap(view: HostView, blocked: list[tuple[Host, Port]]) -> list[tuple[Host, Port]]:
-    """The blocked ports for which a managed firewall does not have its rule yet."""
+    """Return those of the blocked ports for which `bootstrap` has yet to add a rule to a managed firewall."""
     spans: dict[str, set[str]] = {}
     for other, _ in blocked:
         if other.name not in spans:
@@ -184,7 +216,10 @@ def _opened_by_bootstrap(view: HostView, blocked: list[tuple[Host, Port]]) -> li
 
 
 def _all(blocked: list[tuple[Host, Port]]) -> str:
-    """A complete list, because the operator opens exactly these ports. A port of many hosts is named once."""
+    """Return the blocked hosts and ports as text. A port that is blocked on more than two hosts is written only once.
+
+    The list is never shortened, because the operator has to open exactly these ports.
+    """
     hosts: dict[str, list[str]] = {}
     for other, port in blocked:
         hosts.setdefault(port.span, []).append(other.name)
@@ -194,19 +229,25 @@ def _all(blocked: list[tuple[Host, Port]]) -> str:
 
 
 def listens_for_others(facts: Facts, port: int) -> bool:
-    """Whether a program listens at this port of a host, and not only at a loopback address."""
+    """Whether a program on a host listens on this port at an address other than loopback."""
     addresses = (listener.address.partition("%")[0] for listener in facts.listeners if listener.port == port)
     return not all(map(is_loopback, addresses))
 
 
 def _sources(view: HostView) -> Iterator[Problem]:
+    """Check that the host can download from its package sources, and that they have the packages that it needs.
+
+    A host that is installed from offline bundles may have no working source.
+    """
     sources = view.facts.sources
     proxied = view.cluster.proxy.configured and view.cluster.proxy.tools.packages
     way = "through the declared proxy" if proxied else "with the host's own settings"
     failed = {address: reason for address, reason in sources.items() if reason}
+
     if view.facts.offline and (failed or not sources):
         yield view.ok("package-source", "no source can be reached; the host is installed with bundles")
         return
+
     unoffered = list(_unoffered(view))
     yield from unoffered
     for address, reason in failed.items():
@@ -216,6 +257,7 @@ def _sources(view: HostView) -> Iterator[Problem]:
             "check the proxy of the inventory and its no_proxy, or the host's package sources; without internet, use a "
             "bundle: mesosctl bundle create",
         )
+
     if not sources:
         yield view.warning(
             "package-source", "the host has no package sources", "add the distribution's package sources, or a mirror"
@@ -226,6 +268,7 @@ def _sources(view: HostView) -> Iterator[Problem]:
 
 
 def _unoffered(view: HostView) -> Iterator[Problem]:
+    """Yield an error for each needed package that none of the host's repositories has."""
     for package in view.facts.unoffered_packages:
         if not package.startswith("kernel"):
             fix = "enable EPEL on this host; on Rocky Linux and AlmaLinux: dnf install epel-release"
@@ -237,5 +280,5 @@ def _unoffered(view: HostView) -> Iterator[Problem]:
 
 
 def _several(items: list[str]) -> str:
-    """The first few of a list, and how many more there are."""
+    """Return the first five items as text, and say how many more there are."""
     return ", ".join(items[:5]) + (f" and {len(items) - 5} more" if len(items) > 5 else "")

@@ -1,4 +1,8 @@
-"""Checks of the declared proxy: whether it takes the login, and whether the tools will use it."""
+"""The checks of `mesosctl check` for the outbound HTTP proxy that the inventory declares.
+
+They report whether the proxy accepts each host's test request and credentials, and whether some other file on the host
+overrides mesosctl's proxy settings for a tool.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ from mesosctl.tasks.proxy import advice as proxy_advice
 
 
 def gather(run: Run) -> None:
-    """Add `Facts.proxy` to the facts of the run's hosts."""
+    """Let the run's hosts test the proxy and look for overriding files, and store the results in `Facts.proxy`."""
     trials, overrides = proxy_trial.gather(run), proxy_overrides.gather(run)
     for name in overrides:
         proxy = ProxyFacts(trials=tuple(trials.get(name, ())), overrides=tuple(overrides[name]))
@@ -24,7 +28,7 @@ def gather(run: Run) -> None:
 
 
 def findings(view: HostView) -> Iterator[Problem]:
-    """The results for one host; none if no proxy is declared."""
+    """Yield the results for one host. There are none if the inventory declares no proxy."""
     facts = view.facts.proxy
     for trial in facts.trials:
         if trial.result is TrialResult.REFUSED:
@@ -33,6 +37,7 @@ def findings(view: HostView) -> Iterator[Problem]:
             yield view.ok("proxy", trial.message)
         else:
             yield view.warning("proxy", trial.message, trial.fix)
+
     for override in facts.overrides:
         yield view.warning("proxy-override", override.message, override.fix)
     if view.cluster.proxy.configured and not facts.overrides:
@@ -40,7 +45,7 @@ def findings(view: HostView) -> Iterator[Problem]:
 
 
 def notes(cluster: Cluster) -> Iterator[Problem]:
-    """What stays true of correct settings, and is therefore no warning."""
+    """Yield notes on limitations that remain even with correct proxy settings. They have the severity OK."""
     if cluster.proxy.configured:
         for note in (
             *no_proxy.limitations(cluster),
