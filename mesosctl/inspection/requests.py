@@ -35,8 +35,8 @@ def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
 
     With `login`, only that user's requests count. A host that cannot be reached is recorded in the run's report.
     """
-    of_login = f" | grep -aF {sh(json.dumps({'login': login})[1:-1])}" if login else ""
-    pick = f"grep -a {sh(_LINE)}{of_login} | tail -n {count}"
+    login_filter = f" | grep -aF {sh(json.dumps({'login': login})[1:-1])}" if login else ""
+    select_lines = f"grep -a {sh(_LINE)}{login_filter} | tail -n {count}"
 
     def program(host: Host) -> str:
         lines = []
@@ -45,9 +45,9 @@ def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
                 file = sh(component.log(run.cluster))
                 oldest_first = " ".join((*(f"{file}.{number}" for number in range(_OLDER_LOGS, 0, -1)), file))
                 lines += [
-                    f'cat {oldest_first} 2>/dev/null | {pick} | sed "s/^[^{{]*/$n file /"',
+                    f'cat {oldest_first} 2>/dev/null | {select_lines} | sed "s/^[^{{]*/$n file /"',
                     f"journalctl --quiet --no-pager --output=cat --unit={component.service}.service 2>/dev/null"
-                    f' | {pick} | sed "s/^[^{{]*/$n journal /"',
+                    f' | {select_lines} | sed "s/^[^{{]*/$n journal /"',
                 ]
         return "\n".join(lines) + "\n"
 

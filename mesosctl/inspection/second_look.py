@@ -54,19 +54,19 @@ def _read_clocks_again(run: Run) -> None:
     run.on_hosts(FACTS_STAGE, run.alive, read_clock, shown=False)
 
 
-def _doubtful_targets(cluster: Cluster, host: Host, everyone: Mapping[str, Facts]) -> Iterator[_Target]:
+def _doubtful_targets(cluster: Cluster, host: Host, all_facts: Mapping[str, Facts]) -> Iterator[_Target]:
     """Yield the ports of other hosts that `host` could not connect to, and for which a firewall would be blamed."""
-    facts = everyone[host.name]
+    facts = all_facts[host.name]
     for other, port in calls(cluster, host):
-        if other.name not in everyone:
+        if other.name not in all_facts:
             continue
         match facts.port_probes.get((other.address, port.number)):
-            case "refused" if listens_for_others(everyone[other.name], port.number):
+            case "refused" if listens_for_others(all_facts[other.name], port.number):
                 yield other, port.number
             case "unreachable":
                 yield other, port.number
             # Another timeout would take ten seconds, so try again only if a high load may explain the first one.
-            case "silent" if is_overloaded(facts) or is_overloaded(everyone[other.name]):
+            case "silent" if is_overloaded(facts) or is_overloaded(all_facts[other.name]):
                 yield other, port.number
 
 
@@ -90,8 +90,8 @@ def _forget_refusals_of_restarted_servers(run: Run, targets: Mapping[str, Sequen
     """
     refusals = [
         (name, other, port)
-        for name, of_host in targets.items()
-        for other, port in of_host
+        for name, host_targets in targets.items()
+        for other, port in host_targets
         if run.facts[name].port_probes.get((other.address, port)) == "refused"
     ]
     refusing = {other.name for _, other, _ in refusals}
@@ -105,9 +105,11 @@ def _forget_refusals_of_restarted_servers(run: Run, targets: Mapping[str, Sequen
 
     for name, other, port in refusals:
         # Without `ss`, the processes are unknown, and the refusal stands.
-        before = _process_ids(run.facts[other.name].listeners, port)
-        if before and before.isdisjoint(_process_ids(listeners_now.get(other.name, ()), port)):
-            probes = {key: how for key, how in run.facts[name].port_probes.items() if key != (other.address, port)}
+        pids_before = _process_ids(run.facts[other.name].listeners, port)
+        if pids_before and pids_before.isdisjoint(_process_ids(listeners_now.get(other.name, ()), port)):
+            probes = {
+                key: outcome for key, outcome in run.facts[name].port_probes.items() if key != (other.address, port)
+            }
             run.facts[name] = replace(run.facts[name], port_probes=probes)
 
 

@@ -25,7 +25,9 @@ def look_at_certificates(run: Run) -> None:
     """
     question = certificate_expiry.question(run.cluster)
     hosts = [host for host in run.alive if host.roles]
-    if not (question and hosts) or certificate_ends.seen() or run.report.interrupted:
+    if not question or not hosts:
+        return
+    if certificate_ends.seen() or run.report.interrupted:
         return
 
     # The command itself has succeeded, and must not fail because of this extra question.

@@ -38,23 +38,23 @@ def warnings(cluster: Cluster) -> list[Problem]:
 
 def on_one_host(apps: Iterable[AppState], agents: Sequence[Agent]) -> list[Problem]:
     """Return one warning that covers all apps which could be spread over more hosts, or an empty list."""
-    found = [(app, others) for app in apps if (others := _other_suitable_hosts(app, agents))]
-    if not found:
+    affected = [(app, others) for app in apps if (others := _other_suitable_hosts(app, agents))]
+    if not affected:
         return []
 
     evidence = [
         f"{app.id} has all {len(app.active)} instances on {app.active[0].host}; {host_list(others, 40)} would suit it"
-        for app, others in found[:SHOWN]
+        for app, others in affected[:SHOWN]
     ]
-    if len(found) > SHOWN:
-        evidence.append(f"and {len(found) - SHOWN} more")
+    if len(affected) > SHOWN:
+        evidence.append(f"and {len(affected) - SHOWN} more")
     warning = Problem(
         ONE_HOST,
-        tuple(sorted({app.active[0].host for app, _ in found})),
+        tuple(sorted({app.active[0].host for app, _ in affected})),
         "\n".join(evidence),
-        "; ".join(dict.fromkeys(_fix(app) for app, _ in found[:SHOWN])),
+        "; ".join(dict.fromkeys(_fix(app) for app, _ in affected[:SHOWN])),
         title="apps that depend on a single host",
-        apps=tuple(app.id for app, _ in found),
+        apps=tuple(app.id for app, _ in affected),
         severity=Severity.WARNING,
     )
     return [warning]
@@ -67,20 +67,22 @@ def _other_suitable_hosts(app: AppState, agents: Sequence[Agent]) -> list[str]:
     """
     if len(app.active) < 2 or app.deployments or len({instance.host for instance in app.active}) > 1:
         return []
-    home = next((agent for agent in agents if app.active[0].is_on(agent)), None)
-    if home is None:
+    current_agent = next((agent for agent in agents if app.active[0].is_on(agent)), None)
+    if current_agent is None:
         return []
 
     may_leave_region = any(rule.fieldName == "@region" for rule in requirements.constraints(app.spec))
     needs = requirements.reservation(app)
-    with_room = [
-        agent
-        for agent in agents
-        if agent.hostname != home.hostname and agent.connected and not agent.deactivated
-        if may_leave_region or agent.value_of("@region") == home.value_of("@region")
-        if not lacking(needs, agent.free)
-    ]
-    allowed, _ = allowed_agents(app, with_room, [home] * (len(app.active) - 1))
+    with_room: list[Agent] = []
+    for agent in agents:
+        if agent.hostname == current_agent.hostname or not agent.connected or agent.deactivated:
+            continue
+        is_region_allowed = may_leave_region or agent.value_of("@region") == current_agent.value_of("@region")
+        if is_region_allowed and not lacking(needs, agent.free):
+            with_room.append(agent)
+
+    # Apply the app's constraints as if one instance moved, and all others stayed where they are.
+    allowed, _ = allowed_agents(app, with_room, [current_agent] * (len(app.active) - 1))
     return [agent.hostname for agent in allowed]
 
 

@@ -95,11 +95,11 @@ def list_keys(run: Run) -> KeyList:
     # The facts are needed because other operators' revocations are stored only on the cluster's servers.
     run.gather()
     revoked = revoked_lines(resolve_cluster(run.cluster, run.facts, refresh_only=True))
-    found = search(run, revoked)
+    result = search(run, revoked)
 
     revoked_keys = {key_of(line) for line in revoked.splitlines()}
     places: dict[str, list[KeyPlace]] = {}
-    for place in found.places:
+    for place in result.places:
         places.setdefault(place.key, []).append(place)
 
     def listed(kind: str, public: str, file: Path | None = None) -> ListedKey:
@@ -111,7 +111,7 @@ def list_keys(run: Run) -> KeyList:
 
     own = [listed(*key) for key in _own_keys(run.cluster)]
     others = [listed("other", _without_options(first.line)) for first, *_ in list(places.values())]
-    return KeyList(keys=[*own, *others], search=found)
+    return KeyList(keys=[*own, *others], search=result)
 
 
 def search(run: Run, revoked: str) -> KeySearch:
@@ -125,14 +125,14 @@ def search(run: Run, revoked: str) -> KeySearch:
 
     run.on_hosts("keys", run.alive, ask, shown=False)
 
-    found = KeySearch(failures=run.report.failures)
+    result = KeySearch(failures=run.report.failures)
     for name in (host.name for host in run.alive):
-        found.places += _places(name, answers[name])
+        result.places += _places(name, answers[name])
         if unsearched := answers[name].all("unsearched"):
-            found.unsearched[name] = sorted(set(unsearched))
+            result.unsearched[name] = sorted(set(unsearched))
         if command := answers[name].first("command"):
-            found.commands[name] = command
-    return found
+            result.commands[name] = command
+    return result
 
 
 def _places(host: str, answer: PrintedValues) -> Iterator[KeyPlace]:

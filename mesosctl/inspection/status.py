@@ -148,19 +148,18 @@ def _cannot_run_some_apps(host: HostStatus) -> bool:
 
 
 def _document(host: HostStatus) -> dict[str, Any]:
-    said = {
-        component.probe.key: component.probe.document(standing)
-        if (standing := host.standings.get(component.role))
-        else None
-        for component in COMPONENTS
-    }
+    standing_documents: dict[str, Any] = {}
+    for component in COMPONENTS:
+        standing = host.standings.get(component.role)
+        standing_documents[component.probe.key] = component.probe.document(standing) if standing else None
+
     return {
         "host": host.host,
         "services": [asdict(service) for service in host.services],
         "release": host.release,
         "version": host.version,
         "former_version": host.former_version,
-        **said,
+        **standing_documents,
         "failure": asdict(host.failure) if host.failure else None,
         "problems": [as_failure(problem) for problem in host.problems],
         "certificates": [asdict(certificate) for certificate in host.certificates],
@@ -175,17 +174,17 @@ def gather(run: Run) -> ClusterStatus:
     cluster = run.cluster
 
     def body(host: Host) -> str:
-        present = components.of(host)
+        host_components = components.of(host)
         variables = {
-            "services": " ".join(f"{component.service} {component.log(cluster)}" for component in present),
+            "services": " ".join(f"{component.service} {component.log(cluster)}" for component in host_components),
             "release": CURRENT,
             "former_release": FORMER_LINK,
             "prefix": cluster.mesos.prefix,
         }
-        questions = [component.probe.ask(cluster, host) for component in present]
+        questions = [component.probe.ask(cluster, host) for component in host_components]
         questions += [interpreter.question(), certificate_expiry.question(cluster), control_machine.question(cluster)]
-        of_services = disks.question(cluster, host) + script("inspection/status.sh", variables)
-        return unindented(without_comments("".join((of_services, *questions))))
+        common_script = disks.question(cluster, host) + script("inspection/status.sh", variables)
+        return unindented(without_comments("".join((common_script, *questions))))
 
     answers = ask(run, "status", body)
     hosts = tuple(
@@ -223,7 +222,7 @@ def with_disasters(run: Run, status: ClusterStatus) -> ClusterStatus:
     return replace(status, disasters=disasters.diagnose(run.cluster, run.facts, run.report.failures))
 
 
-def once_settled(look: Callable[[], ClusterStatus]) -> ClusterStatus:
+def once_settled(fetch_status: Callable[[], ClusterStatus]) -> ClusterStatus:
     """Call `fetch_status` until waiting can no longer improve the status of a cluster that has just started.
 
     Returns the last status. Waiting helps in two cases. A new Marathon leader subscribes to the master a moment after
@@ -233,12 +232,12 @@ def once_settled(look: Callable[[], ClusterStatus]) -> ClusterStatus:
 
     def status_if_settled() -> ClusterStatus | None:
         nonlocal saw_election
-        status = look()
+        status = fetch_status()
         saw_election = saw_election or _is_electing(status)
         is_recovering = saw_election and _runs_a_master(status) and not status.is_working
         return status if status.disasters or not (status.trouble or is_recovering) else None
 
-    return wait_until(status_if_settled, timeout=READY_TIMEOUT, interval=1) or look()
+    return wait_until(status_if_settled, timeout=READY_TIMEOUT, interval=1) or fetch_status()
 
 
 def _is_electing(status: ClusterStatus) -> bool:

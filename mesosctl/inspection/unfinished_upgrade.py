@@ -25,11 +25,13 @@ def _left_behind(hosts: Sequence[HostStatus]) -> Iterator[tuple[str, str]]:
 
     Either its services have not restarted yet, or it still has a version that the upgrade has replaced on other hosts.
     """
-    replaced = {host.former_version for host in hosts if host.upgrading and host.version != host.former_version}
+    replaced_versions = {
+        host.former_version for host in hosts if host.upgrading and host.version != host.former_version
+    }
     for host in hosts:
         running = [service.name for service in host.services if service.state == "active"]
         outdated = [name for name in running if name in host.awaiting_restart]
         if host.upgrading and outdated:
             yield host.host, f"{', '.join(outdated)} must still restart to run the installed version"
-        elif host.version in replaced:
+        elif host.version in replaced_versions:
             yield host.host, f"the previous version, {host.version}, is still installed"

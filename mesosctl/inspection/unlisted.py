@@ -21,18 +21,18 @@ from mesosctl.tasks.mesos.master import unpacked_agents
 
 def problems(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Iterator[Problem]:
     """Yield a problem for each such host. `answers` has each host's output of the status program, by host name."""
-    listed = {alias for host in cluster.hosts for alias in host.aliases}
-    listed.update(master_flags(cluster, host)["hostname"] for host in cluster.with_role(Role.MASTER))
-    listed.update(agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT))
+    listed_names = {alias for host in cluster.hosts for alias in host.aliases}
+    listed_names.update(master_flags(cluster, host)["hostname"] for host in cluster.with_role(Role.MASTER))
+    listed_names.update(agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT))
 
     leaders = {address for answer in answers.values() for address in addresses_in(answer.first("follows"))}
-    for address in sorted(leaders - listed):
+    for address in sorted(leaders - listed_names):
         yield _problem(cluster, [address], "the leading master")
 
     for answer in answers.values():
         for agent in unpacked_agents(answer.first("slaves")):
             aliases = [str(agent.get("hostname")), *addresses_in(str(agent.get("pid", "")))]
-            if agent.get("active", True) and listed.isdisjoint(aliases):
+            if agent.get("active", True) and listed_names.isdisjoint(aliases):
                 yield _problem(cluster, aliases, "a registered agent")
 
 
@@ -42,10 +42,14 @@ def _problem(cluster: Cluster, aliases: list[str], what: str) -> Problem:
     If the cached record has the host as a member, its name from there is used.
     """
     record = read_cached(ClusterState(cluster.state_dir))
-    known = [member.name for member in (record.members if record else ()) if {member.name, member.address} & {*aliases}]
-    name = known[0] if known else aliases[0]
+    member_names = [
+        member.name for member in (record.members if record else ()) if {member.name, member.address} & {*aliases}
+    ]
+    name = member_names[0] if member_names else aliases[0]
 
-    way_out = "To take the host out" if known else "To take the host out, list it, run `mesosctl bootstrap`, and then"
+    way_out = (
+        "To take the host out" if member_names else "To take the host out, list it, run `mesosctl bootstrap`, and then"
+    )
     return Problem(
         "unlisted",
         (name,),

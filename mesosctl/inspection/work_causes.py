@@ -54,11 +54,11 @@ def of_apps(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
     An app may wait because its volume is on that agent, or because it fits nowhere else while an agent is drained.
     """
     agents = {name for host in cluster.with_role(Role.AGENT) for name in host.aliases}
-    bound = [app for app in status.troubled if app.cause == "volume"]
-    homeless = [app for app in status.troubled if app.cause in _LACKS_AGENTS]
+    awaiting_volume = [app for app in status.troubled if app.cause == "volume"]
+    awaiting_room = [app for app in status.troubled if app.cause in _LACKS_AGENTS]
 
-    for host in sorted({host for app in bound for host in app.hosts}):
-        apps = [app for app in bound if host in app.hosts]
+    for host in sorted({host for app in awaiting_volume for host in app.hosts}):
+        apps = [app for app in awaiting_volume if host in app.hosts]
         if host in drained(status):
             yield _of_apps(
                 "drained-volume", "a drained agent holds a volume", (host,), apps, f"mesosctl undrain {host}"
@@ -67,9 +67,9 @@ def of_apps(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
             fix = f"if the host still has its data, add it to the inventory again; {_give_up(apps[0])}"
             yield _of_apps("lost-volume", "a volume is outside the cluster", (host,), apps, fix)
 
-    if homeless and (hosts := drained(status)):
+    if awaiting_room and (hosts := drained(status)):
         fix = f"if the maintenance is over: {'; '.join(f'mesosctl undrain {host}' for host in hosts[:SHOWN])}"
-        yield _of_apps("drained", "apps wait while an agent is drained", hosts, homeless, fix)
+        yield _of_apps("drained", "apps wait while an agent is drained", hosts, awaiting_room, fix)
 
 
 def of_docker(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) -> Iterator[Problem]:
@@ -186,20 +186,24 @@ def of_probes(probes: Iterable[AgentProbe]) -> Iterator[Problem]:
         if probe.failed:
             failed.setdefault(probe.verdict, []).append(probe)
 
-    for verdict, alike in failed.items():
-        hosts = tuple(probe.host for probe in alike)
-        what, fix = (
+    for verdict, failed_probes in failed.items():
+        hosts = tuple(probe.host for probe in failed_probes)
+        title, fix = (
             "tasks' logs cannot be read",
             f"mesosctl logs mesos-agent --limit {','.join(hosts[:SHOWN])} shows why",
         )
         if verdict is ProbeVerdict.LAUNCH:
-            what = "tasks cannot be launched"
+            title = "tasks cannot be launched"
         elif verdict is ProbeVerdict.PORT:
-            what = "a firewall blocks the tasks' ports"
+            title = "a firewall blocks the tasks' ports"
             fix = "open the agent's port range (by default 31000-32000) for Marathon's hosts, which check the tasks"
 
         yield Problem(
-            verdict, hosts, "\n".join(f"{probe.host}: {probe.message}" for probe in alike[:SHOWN]), fix, title=what
+            verdict,
+            hosts,
+            "\n".join(f"{probe.host}: {probe.message}" for probe in failed_probes[:SHOWN]),
+            fix,
+            title=title,
         )
 
 

@@ -16,12 +16,12 @@ from mesosctl.tasks.safety_checks.network import OTHER_NETWORK, binds_address, l
 
 def address(view: HostView) -> Problem:
     """Check that the other hosts can reach the host at its address, and that the cluster is configured with it."""
-    cluster, host, mark = view.cluster, view.host, view.facts.identity.record
+    cluster, host, stored_record = view.cluster, view.host, view.facts.identity.record
     if reason := wrong_address(cluster, host, view.facts):
         report = view.error if binds_address(cluster, host) else view.warning
         return report("address", reason, lines_to_write(cluster, [host], view.everyone))
     # The address was discovered and has changed since the last bootstrap, for example because its DNS record has.
-    if host.place and mark and host.address not in mark.addresses:
+    if host.place and stored_record and host.address not in stored_record.addresses:
         return view.error("address", f"the cluster is not configured with its address {host.ip}", "mesosctl bootstrap")
 
     if not view.facts.network.addresses:

@@ -188,5 +188,5 @@ def _certificates(view: HostView) -> Iterator[Problem]:
     if not view.facts.certificates:
         yield view.ok("certificates", "none installed")
     elif not notices:
-        end = datetime.fromtimestamp(min(certificate.until for certificate in view.facts.certificates), UTC)
-        yield view.ok("certificates", f"valid until {end:%Y-%m-%d}")
+        expiry = datetime.fromtimestamp(min(certificate.until for certificate in view.facts.certificates), UTC)
+        yield view.ok("certificates", f"valid until {expiry:%Y-%m-%d}")

@@ -50,16 +50,17 @@ def median_offset(facts: Mapping[str, Facts]) -> ClockOffset:
 
 def needs_measuring_again(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     """Whether some host's clock looks wrong, but was read too slowly to be sure."""
-    of_all = median_offset(facts)
-    return any(
-        abs(host.clock - of_all.least) > cluster.time.max_skew >= abs(_from_median(host, of_all).certain)
-        for host in facts.values()
-    )
+    median_clock = median_offset(facts)
+    for host in facts.values():
+        looks_wrong = abs(host.clock - median_clock.least) > cluster.time.max_skew
+        if looks_wrong and abs(_from_median(host, median_clock).certain) <= cluster.time.max_skew:
+            return True
+    return False
 
 
-def judge_host(cluster: Cluster, name: str, everyone: Mapping[str, Facts], of_all: ClockOffset) -> Problem:
+def judge_host(cluster: Cluster, name: str, everyone: Mapping[str, Facts], median_clock: ClockOffset) -> Problem:
     """Return the result for one host's clock. `median_clock` is what `compute_median_offset` returns for `everyone`."""
-    limit, offset = cluster.time.max_skew, _from_median(everyone[name], of_all)
+    limit, offset = cluster.time.max_skew, _from_median(everyone[name], median_clock)
     reference = f"the median of {len(everyone)} hosts"
 
     if abs(offset.certain) > limit:
@@ -87,9 +88,9 @@ def judge_control_machine(facts: Mapping[str, Facts]) -> Iterator[Problem]:
     )
 
 
-def _from_median(host: Facts, of_all: ClockOffset) -> ClockOffset:
+def _from_median(host: Facts, median_clock: ClockOffset) -> ClockOffset:
     """Return the range by which a host's clock is ahead of the median."""
-    return ClockOffset(host.clock - of_all.most, host.clock + host.clock_uncertainty - of_all.least)
+    return ClockOffset(host.clock - median_clock.most, host.clock + host.clock_uncertainty - median_clock.least)
 
 
 def _describe(seconds_ahead: float) -> str:

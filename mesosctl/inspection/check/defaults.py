@@ -82,7 +82,7 @@ def _has_own_marathon(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
 
 def _finalizing(facts: Mapping[str, Facts]) -> str:
     """Return the words that tell the operator to finalize an upgrade first, or "" if no host can still roll back."""
-    can_roll_back = any(of_host.can_roll_back for of_host in facts.values())
+    can_roll_back = any(host_facts.can_roll_back for host_facts in facts.values())
     return "after mesosctl upgrade --finalize, " if can_roll_back else ""
 
 

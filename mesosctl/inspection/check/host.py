@@ -49,8 +49,8 @@ HARDENING = {
 
 def findings(view: HostView) -> Iterator[Problem]:
     """Yield the result of each check in this module, except `check_cgroups`, which is run separately."""
-    for look in (_lock, _os, _tools, _hardening, _python, _java, _docker, _memory, _disk, _selinux):
-        yield look(view)
+    for check in (_lock, _os, _tools, _hardening, _python, _java, _docker, _memory, _disk, _selinux):
+        yield check(view)
 
 
 def _lock(view: HostView) -> Problem:
@@ -106,10 +106,10 @@ def _hardening(view: HostView) -> Problem:
 
 def _python(view: HostView) -> Problem:
     """Check that a host which runs the bundled programs has a suitable Python, or can get one."""
-    wanted = python_of(view.facts)
+    python = python_of(view.facts)
     if not runs_bundled(view.cluster, view.host, view.facts):
         return view.ok("python", f"{view.facts.python or 'none'}, not needed")
-    if not wanted:
+    if not python:
         return view.error(
             "python",
             f"the host has {view.facts.python or 'no Python'}, but the runtime needs 3.11 or newer",
@@ -120,13 +120,13 @@ def _python(view: HostView) -> Problem:
         failure = interpreter.failure(view.facts.replaced_python)
         return view.error("python", failure.text, failure.fix)
 
-    present = dict(view.facts.pythons).get(wanted.path)
-    if not present:
+    version = dict(view.facts.pythons).get(python.path)
+    if not version:
         fix = "bootstrap or `mesosctl check --fix` will install it"
-        return view.warning("python", f"{wanted.path.rpartition('/')[2]} is not installed yet", fix)
-    if poor := advice(view.facts):
-        return view.warning("python", *poor)
-    return view.ok("python", present)
+        return view.warning("python", f"{python.path.rpartition('/')[2]} is not installed yet", fix)
+    if drawback := advice(view.facts):
+        return view.warning("python", *drawback)
+    return view.ok("python", version)
 
 
 def _java(view: HostView) -> Problem:
@@ -156,7 +156,7 @@ def _docker(view: HostView) -> Problem:
 
     Also warns if the engine's version would not trust a private registry's CA when it asks for a token.
     """
-    wanted = "docker" in view.cluster.agent(view.host).containerizers
+    runs_containers = "docker" in view.cluster.agent(view.host).containerizers
     if not view.host.has(Role.AGENT):
         return view.ok("docker", "not needed")
 
@@ -169,14 +169,16 @@ def _docker(view: HostView) -> Problem:
             "update Docker to 29.5 or later; or add the authority to proxy.ca, which the whole host trusts",
         )
 
-    known = view.facts.docker or (engine.description if engine.path else "")
-    if installed := docker.found_engine(view.cluster, view.facts) or known:
-        starts = managed and engine.path and not engine.running
-        return view.ok("docker", f"{installed}; it is stopped, and bootstrap will start it" if starts else installed)
+    reported_engine = view.facts.docker or (engine.description if engine.path else "")
+    if installed := docker.found_engine(view.cluster, view.facts) or reported_engine:
+        will_start = managed and engine.path and not engine.running
+        return view.ok(
+            "docker", f"{installed}; it is stopped, and bootstrap will start it" if will_start else installed
+        )
 
     if managed:
         return view.ok("docker", "will be installed")
-    if not wanted:
+    if not runs_containers:
         return view.ok("docker", "not wanted")
     return view.error(
         "docker",
@@ -221,9 +223,9 @@ def cgroups(view: HostView) -> Problem:
     bundled agent works with either, but needs the memory controller to enforce memory limits.
     """
     cgroup, agent = view.facts.cgroup, view.cluster.agent(view.host)
-    apache = view.host.has(Role.AGENT) and not view.cluster.can(Capability.ANY_CGROUP_VERSION)
+    has_apache_agent = view.host.has(Role.AGENT) and not view.cluster.can(Capability.ANY_CGROUP_VERSION)
     without_cgroups = agent.containerizers == ("mesos",) and agent.flags.get("systemd_enable_support") == "false"
-    is_clusterd = apache and clusterd.runs_on(view.cluster, view.facts)
+    is_clusterd = has_apache_agent and clusterd.runs_on(view.cluster, view.facts)
 
     if is_clusterd and cgroup in ("v1", "hybrid"):
         return view.warning(
@@ -238,7 +240,8 @@ def cgroups(view: HostView) -> Problem:
             "set `distribution: {name: clusterd, mirror: none}`, which sets these flags",
         )
 
-    if cgroup == "v2" and apache and not is_clusterd and not without_cgroups:
+    needs_cgroup_v1 = has_apache_agent and not is_clusterd and not without_cgroups
+    if cgroup == "v2" and needs_cgroup_v1:
         return view.error(
             "cgroups",
             "there is only cgroup v2, and with these settings the agent of Apache Mesos needs cgroup v1 to start",
@@ -248,7 +251,7 @@ def cgroups(view: HostView) -> Problem:
             "runs Docker apps on cgroup v2: distribution: clusterd",
         )
 
-    enforces_mem = view.host.has(Role.AGENT) and not apache and view.cluster.tasks.enforce_mem
+    enforces_mem = view.host.has(Role.AGENT) and not has_apache_agent and view.cluster.tasks.enforce_mem
     if cgroup and enforces_mem and not view.facts.memory_cgroup:
         return view.warning(
             "cgroups",
@@ -266,9 +269,9 @@ def cgroups(view: HostView) -> Problem:
 
 
 def _selinux(view: HostView) -> Problem:
-    now, wanted = view.facts.selinux, view.cluster.selinux
-    if selinux.is_left_alone(view.cluster, view.facts) or now == wanted:
-        return view.ok("selinux", now)
-    if "disabled" in (now, wanted):
-        return view.warning("selinux", f"{now}; {wanted} needs a reboot", "reboot after mesosctl selinux set")
-    return view.warning("selinux", f"{now}, not {wanted}", "bootstrap or `mesosctl check --fix` will set it")
+    current, declared = view.facts.selinux, view.cluster.selinux
+    if selinux.is_left_alone(view.cluster, view.facts) or current == declared:
+        return view.ok("selinux", current)
+    if "disabled" in (current, declared):
+        return view.warning("selinux", f"{current}; {declared} needs a reboot", "reboot after mesosctl selinux set")
+    return view.warning("selinux", f"{current}, not {declared}", "bootstrap or `mesosctl check --fix` will set it")

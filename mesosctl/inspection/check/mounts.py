@@ -31,8 +31,8 @@ def _problems(view: HostView) -> Iterator[Problem]:
         yield report("mounts", message, f"mount -o remount,rw {point}")
 
     noexec = {path: mount.point for path, mount in mounts.items() if "noexec" in mount.options}
-    programs = ["/usr/local", *(["/opt"] if runs_bundled(view.cluster, view.host, view.facts) else [])]
-    for path in (path for path in programs if path in noexec):
+    program_dirs = ["/usr/local", *(["/opt"] if runs_bundled(view.cluster, view.host, view.facts) else [])]
+    for path in (path for path in program_dirs if path in noexec):
         message = f"{noexec[path]} is mounted with noexec, and the cluster's programs are installed in {path}"
         yield view.error("mounts", message, _allow(noexec[path]))
 

@@ -26,8 +26,8 @@ CLOUD_INIT = "set `manage_etc_hosts: false` in cloud-init's configuration and us
 def findings(view: HostView) -> Iterator[Problem]:
     """Yield the results for one host's clock, name lookups, own ports and connections to other hosts."""
     yield clock.judge_host(view.cluster, view.host.name, view.everyone, view.median_clock)
-    for look in (_names, _ports, _node_ports):
-        yield from look(view)
+    for check in (_names, _ports, _node_ports):
+        yield from check(view)
 
 
 def prerequisites(view: HostView) -> Iterator[Problem]:
@@ -73,12 +73,12 @@ def _wrong_names(view: HostView) -> Iterator[Problem]:
     if not wrong:
         return
 
-    told = [f"{host.name} is {resolved[host.name][0]} here, {host.address} in the inventory" for host in wrong]
+    descriptions = [f"{host.name} is {resolved[host.name][0]} here, {host.address} in the inventory" for host in wrong]
     fix = "remove the earlier line in /etc/hosts, or correct the DNS entry"
     has_right_lines = all(host.address in resolved[host.name] for host in wrong)
     if view.cluster.hosts_file and not has_right_lines and any(map(has_line, wrong)):
         fix = f"`mesosctl check --fix` adds the cluster's names to /etc/hosts; {fix}"
-    yield view.warning("names", _several(told), fix)
+    yield view.warning("names", _several(descriptions), fix)
 
 
 def _unknown_names(view: HostView) -> Iterator[Problem]:
@@ -87,14 +87,18 @@ def _unknown_names(view: HostView) -> Iterator[Problem]:
     That is fine if `bootstrap` has yet to add them to /etc/hosts. It is an error if mesosctl does not manage that file,
     if the names must come from DNS, or if they have disappeared from the file.
     """
-    unknown = [name for name, addresses in view.facts.names.items() if not addresses and _is_placed(view, name)]
+    unresolved = [name for name, addresses in view.facts.names.items() if not addresses and _is_placed(view, name)]
     is_rewritten = view.cluster.hosts_file and view.facts.cloud_init_hosts
 
-    if unknown and not view.cluster.hosts_file:
-        yield view.error("names", f"{_several(unknown)} cannot be resolved", "set hosts_file: true, or add them to DNS")
-    elif of_dns := [name for name in unknown if not has_line(view.cluster.host(name))]:
-        yield view.error("names", f"{_several(of_dns)} cannot be resolved", "check its name server (/etc/resolv.conf)")
-    elif lost := [name for name in unknown if _is_installed(view, name)]:
+    if unresolved and not view.cluster.hosts_file:
+        yield view.error(
+            "names", f"{_several(unresolved)} cannot be resolved", "set hosts_file: true, or add them to DNS"
+        )
+    elif dns_names := [name for name in unresolved if not has_line(view.cluster.host(name))]:
+        yield view.error(
+            "names", f"{_several(dns_names)} cannot be resolved", "check its name server (/etc/resolv.conf)"
+        )
+    elif lost := [name for name in unresolved if _is_installed(view, name)]:
         fix = "`mesosctl check --fix` writes them into /etc/hosts again" + (f"; {CLOUD_INIT}" if is_rewritten else "")
         verb = "resolves" if len(lost) == 1 else "resolve"
         yield view.error("names", f"{_several(lost)} no longer {verb}", fix)
@@ -102,8 +106,8 @@ def _unknown_names(view: HostView) -> Iterator[Problem]:
         yield view.warning(
             "names", "cloud-init rewrites /etc/hosts at every boot, without the cluster's names", CLOUD_INIT
         )
-    elif unknown:
-        yield view.ok("names", f"{len(unknown)} names do not resolve yet; bootstrap will add them to /etc/hosts")
+    elif unresolved:
+        yield view.ok("names", f"{len(unresolved)} names do not resolve yet; bootstrap will add them to /etc/hosts")
 
 
 def _is_placed(view: HostView, name: str) -> bool:
@@ -125,12 +129,12 @@ def _is_installed(view: HostView, name: str) -> bool:
 
 def _ports(view: HostView) -> Iterator[Problem]:
     """Check that each port on which the host's services will listen is free, or is already used by those services."""
-    held = {listener.port: listener for listener in view.facts.listeners}
+    listeners = {listener.port: listener for listener in view.facts.listeners}
     free: list[str] = []
     ours: list[str] = []
 
     for port in listening(view.cluster, view.host):
-        listener = held.get(port.number)
+        listener = listeners.get(port.number)
         if listener is None:
             free.append(str(port.number))
         elif _is_ours(port, listener, view.facts):
@@ -147,13 +151,13 @@ def _ports(view: HostView) -> Iterator[Problem]:
     if view.host.has(Role.NAMES) and (conflict := names_service.port_conflict(view.cluster, view.facts)):
         yield view.error("ports", conflict, names_service.PORT_ADVICE)
 
-    told = [
+    summary = [
         f"{', '.join(numbers)} {state}"
         for numbers, state in ((ours, "used by the cluster's services"), (free, "free"))
         if numbers
     ]
-    if told:
-        yield view.ok("ports", "; ".join(told))
+    if summary:
+        yield view.ok("ports", "; ".join(summary))
 
 
 def _is_ours(port: Port, listener: ListeningPort, facts: Facts) -> bool:
@@ -171,10 +175,10 @@ def _node_ports(view: HostView) -> Iterator[Problem]:
     does not count if `bootstrap` will open the port in a managed firewall.
     """
     port_probes = view.facts.port_probes
-    reached, refused, lost = 0, [], []
+    reached, refused, unanswered = 0, [], []
     for other, port in calls(view.cluster, view.host):
-        how = port_probes.get((other.address, port.number))
-        if how == "open":
+        outcome = port_probes.get((other.address, port.number))
+        if outcome == "open":
             reached += 1
         if other.name not in view.everyone:
             # That host did not answer mesosctl either, so a firewall is not the likely cause.
@@ -182,17 +186,19 @@ def _node_ports(view: HostView) -> Iterator[Problem]:
         if port.program == "sshd" and start_scripts.obstacle(view.cluster, view.everyone[other.name]):
             # Only the start scripts would use this connection, and they could not log in anyway.
             continue
-        if how in ("silent", "unreachable"):
-            lost.append((other, port))
-        elif how == "refused" and listens_for_others(view.everyone[other.name], port.number):
+        if outcome in ("silent", "unreachable"):
+            unanswered.append((other, port))
+        elif outcome == "refused" and listens_for_others(view.everyone[other.name], port.number):
             refused.append((other, port))
 
-    unopened = _opened_by_bootstrap(view, [*lost, *refused])
-    lost, refused = ([call for call in blocked if call not in unopened] for blocked in (lost, refused))
+    unopened = _opened_by_bootstrap(view, [*unanswered, *refused])
+    unanswered, refused = ([call for call in blocked if call not in unopened] for blocked in (unanswered, refused))
 
-    if lost:
+    if unanswered:
         yield view.error(
-            "node-ports", f"no connection to {_all(lost)}", "open these ports between the hosts in their firewalls"
+            "node-ports",
+            f"no connection to {_all(unanswered)}",
+            "open these ports between the hosts in their firewalls",
         )
     if refused:
         yield view.error(
@@ -200,7 +206,7 @@ def _node_ports(view: HostView) -> Iterator[Problem]:
             f"{_all(refused)} refused, although a program is listening on the port",
             "open the ports in that host's firewall, or make the service listen on the host's address",
         )
-    if not lost and not refused:
+    if not unanswered and not refused:
         later = f"; bootstrap will open {len(unopened)} more" if unopened else ""
         yield view.ok("node-ports", f"{reached} connections to services on other hosts{later}")
 
