@@ -1,7 +1,11 @@
-"""What an older state of Marathon costs: the tasks that it ends, and the volumes that it releases.
+"""Finds the tasks and persistent volumes that are lost when Marathon continues from an older state.
 
-Marathon gives up whatever it has no instance for. ZooKeeper cannot say what that is, since it is the very thing that
-is lost or behind. So the agents are asked, and the files of those that do not run are read.
+`restore` and `recover` give Marathon a state that may be out of date. Marathon then kills every task and releases every
+volume for which that state has no instance. ZooKeeper cannot tell which those are, since its data is what was lost or
+is behind. So the agents are asked, and the files of stopped agents are read.
+
+An agent may keep the data of a released volume for a while, in its "trash". A "former Marathon" is an earlier
+registration of Marathon with the masters, under another framework id.
 """
 
 from __future__ import annotations
@@ -33,48 +37,52 @@ from mesosctl.tasks.mesos.flags import agent_flags
 LOST_VOLUMES = "lost-volumes"
 COPY_FIRST = "save the data that you need first: mesosctl volume export APP FILE"
 END_SECONDS = 90
-"""How long the tasks may take to end."""
+"""How long `await_release` waits at most for the orphaned tasks to be killed."""
 OFFER_SECONDS = 15
 """How long Marathon may then take to release their volumes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Workloads:
-    """The tasks and volumes of Marathons on the agents."""
+    """The tasks and volumes that the agents have from the present Marathon and from former ones."""
 
     tasks: tuple[Task, ...] = ()
     volumes: tuple[Volume, ...] = ()
     unasked: tuple[str, ...] = ()
-    """Hosts that may have more."""
+    """The agents that could not be asked completely, and so may have more."""
     summary: trees.OnAgents = trees.NOT_ASKED
+    """The same information as sets of ids and host names, for the code that edits Marathon's state."""
     too_full: frozenset[str] = frozenset()
-    """The ids of the volumes whose disk has no room for a trash."""
+    """The ids of the volumes whose disk is too full to keep them in the trash."""
     trash_caveats: Mapping[str, str] = field(default_factory=dict)
-    """By the id of a volume: what a plan adds if its disk is filling."""
+    """By volume id, a warning to append in the plan if the volume's disk is nearly full."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Losses:
+    """The tasks and volumes that are lost if Marathon runs with a certain state."""
+
     tasks: tuple[Task, ...] = ()
-    """They will end."""
+    """The tasks that will be killed."""
     volumes: tuple[Volume, ...] = ()
-    """They will be released."""
+    """The volumes that will be released."""
     trash: Mapping[str, str] = field(default_factory=dict)
-    """How long a host keeps released volumes. One that is missing deletes them."""
+    """By host, how long its agent keeps released volumes in the trash. A host that is missing here deletes them."""
     too_full: Collection[str] = ()
-    """The ids of the volumes whose disk has no room for a trash."""
+    """The ids of the volumes whose disk is too full to keep them in the trash."""
     trash_caveats: Mapping[str, str] = field(default_factory=dict)
-    """By the id of a volume: what a plan adds if its disk is filling."""
+    """By volume id, a warning to append in the plan if the volume's disk is nearly full."""
     ownerless: tuple[Volume, ...] = ()
     """Volumes of former Marathons. Nobody will use or release them."""
     former_marathons: tuple[str, ...] = ()
-    """Framework ids of those that still have tasks."""
+    """The framework ids of the former Marathons that still have tasks."""
     unasked: tuple[str, ...] = ()
     """Hosts whose tasks and volumes are unknown."""
     may_have_volumes: bool = False
-    """Whether Marathon can create any."""
+    """Whether this cluster's Marathon can create volumes at all."""
 
     def volume_lines(self) -> Iterator[str]:
+        """Yield a text for each volume that will be released, and one for the agents whose volumes are unknown."""
         for volume in self.volumes:
             yield f"the volume of {volume.app} on {volume.host} {self._fate(volume)}\n    {volume.path}"
         if self.unasked and self.may_have_volumes:
@@ -92,7 +100,7 @@ class Losses:
         return TOO_FULL if volume.host in self.trash else "will be deleted: this agent has no trash"
 
     def refusals(self, reason: str) -> Iterator[Problem]:
-        """The refusal to release volumes, if any is at stake. `reason` says why the state lacks them."""
+        """Yield one refusal if any volume may be released. `reason` explains why Marathon's state lacks the volumes."""
         if lines := list(self.volume_lines()):
             hosts = tuple(sorted({*(volume.host for volume in self.volumes), *self.unasked}))
             apps = tuple(sorted({volume.app for volume in self.volumes}))
@@ -101,17 +109,20 @@ class Losses:
 
 
 def ask(context: ClusterReader) -> Workloads:
-    """What the agents of the context's cluster have, whether or not they run or are registered."""
+    """Return Marathon's tasks and volumes on the cluster's agents, even on those that are stopped or not registered."""
     cluster, facts = context.cluster, context.facts
     agents = cluster.with_role(Role.AGENT)
     with context.apis() as apis:
         answers = apis.agent_reports([host for host in agents if host.name in facts])
         holders = [cluster.host(agent.host) for agent in answers if agent.volumes and cluster.can(Capability.TRASH)]
         holdings = apis.trash().holdings(holders) if holders else []
+
+    # The facts show what a stopped agent has in its work directory, but not what it has on other disks.
     reports = [report_from_disk(agent.host, facts[agent.host].mesos) if agent.error else agent for agent in answers]
     complete = {agent.host for agent in answers if not agent.error or _has_one_disk(facts[agent.host])}
+
     name = framework(cluster)
-    # The files of Apache's agent give only a framework's id.
+    # The files of Apache's agent do not give the name of a task's framework, so the id stands in for it.
     tasks = [
         task for agent in reports for task in agent.tasks if task.app and task.framework in (name, task.framework_id)
     ]
@@ -128,6 +139,7 @@ def ask(context: ClusterReader) -> Workloads:
         asked=hostnames([host for host in agents if host.name in complete]),
         unasked=hostnames(unasked),
     )
+
     return Workloads(
         tasks=tuple(tasks),
         volumes=tuple(volumes),
@@ -139,9 +151,9 @@ def ask(context: ClusterReader) -> Workloads:
 
 
 def of(context: ClusterReader, workloads: Workloads, state: Data, framework_id: str, *, former: str = "") -> Losses:
-    """What it costs if Marathon runs with this `state` and `framework_id` ("" if that is unknown, as Apache's is).
+    """Return which of the `workloads` are lost if Marathon runs with this `state` and `framework_id`.
 
-    `former` is the id that it has until then.
+    `framework_id` is "" if it is unknown, as with Apache's Marathon. `former` is the id that Marathon has until then.
     """
     cluster, instances, abandoned = context.cluster, trees.instances_of(state), trees.abandoned(state)
 
@@ -170,7 +182,9 @@ def of(context: ClusterReader, workloads: Workloads, state: Data, framework_id: 
 
 
 def end_former_marathons(context: ClusterWriter, framework_ids: Sequence[str]) -> None:
-    """End the tasks of Marathons that will never subscribe again. Their volumes stay."""
+    """Tear down the frameworks of Marathons that will never subscribe again. Their tasks die, but their volumes
+    stay.
+    """
     for framework_id in framework_ids:
         context.record_change(f"teardown of the previous Marathon {framework_id}")
         with context.apis() as apis:
@@ -178,10 +192,11 @@ def end_former_marathons(context: ClusterWriter, framework_ids: Sequence[str]) -
 
 
 def await_release(context: ClusterWriter, losses: Losses) -> None:
-    """Return once Marathon has released the volumes, so that this happens while the operator watches.
+    """Wait until Marathon has released the lost volumes, so that this happens while the operator watches.
 
-    Marathon releases a volume when it is offered. Apache's and that of 0.2 ask for no offers while they are idle, but
-    get all of them after a restart.
+    Marathon releases a volume when the master offers it. Apache's Marathon and that of release 0.2 ask for no offers
+    while they are idle, but get all of them after a restart. So Marathon is restarted if volumes remain. Volumes that
+    remain after that, or that are on a drained agent, cause a warning.
     """
     drained = drained_hosts(context).values() if losses.volumes else ()
     not_offered = {volume for volume in losses.volumes if volume.host in drained}
@@ -190,6 +205,7 @@ def await_release(context: ClusterWriter, losses: Losses) -> None:
         marathon = services.restart_step(MARATHON, secrets.token_hex(4))
         run_steps(context, [marathon], "The volumes are not released yet. Next: mesosctl restart marathon")
         left = _unreleased(context, left, losses.tasks)
+
     left |= not_offered
     if released := len(losses.volumes) - len(left):
         context.events.say(f"Released {plural(released, 'volume')}")
@@ -200,9 +216,13 @@ def await_release(context: ClusterWriter, losses: Losses) -> None:
 
 
 def _unreleased(context: ClusterReader, volumes: Collection[Volume], ending: Collection[Task]) -> set[Volume]:
-    """The volumes that are still there a while after the `ending` tasks of their hosts have ended."""
+    """Poll the agents until these volumes are gone, and return those that are still there when the time is up.
+
+    The wait ends `OFFER_SECONDS` after one of the `ending` tasks was last seen, and after `END_SECONDS` at the latest.
+    """
     left, ending_ids = set(volumes), {task.id for task in ending}
     began = last_task_seen = time.monotonic()
+
     with context.apis() as apis:
         while left and time.monotonic() < min(began + END_SECONDS, last_task_seen + OFFER_SECONDS):
             time.sleep(1)
@@ -221,6 +241,9 @@ def _has_one_disk(facts: Facts) -> bool:
 
 
 def _retention(facts: Facts) -> str:
-    """As the host has it: the inventory's value may not have been applied yet."""
+    """Return how long the host's agent keeps released volumes, or "" if it deletes them at once.
+
+    This reads the agent's actual flags, because the inventory's value may not have been applied yet.
+    """
     retention = facts.mesos.agent.flags.get("volume_retention", "") if facts.mesos.agent else ""
     return retention if re.search("[1-9]", retention) else ""

@@ -1,8 +1,11 @@
-"""Fits a backup of a cluster with the bundled runtime to a new one with Apache Mesos or Clusterd.
+"""Adapts a backup so that `restore` can move a cluster from the bundled runtime to Apache Mesos or Clusterd.
 
-Marathon is the same on both, so its state is restored as usual. But the old cluster may still run, so nothing that acts
-by itself may arrive active. And the new agents cannot run some definitions, such as a Docker app with a
-secret, so those arrive scaled to 0.
+The bundled runtime is mesosctl's own implementation of Mesos, and the manual calls this move "outgrowing" it. Marathon
+is the same in both clusters, so its state is restored as usual, with two changes. The old cluster may still be running,
+so whatever acts by itself (job schedules, active runs, event subscribers) is disabled or dropped. And definitions that
+the new agents cannot run, such as a Docker app with a secret, are scaled to 0.
+
+The module also lists what will work differently, for the operator to accept.
 """
 
 from __future__ import annotations
@@ -38,7 +41,7 @@ PROCEDURE = "docs/migrating.md#outgrow-the-bundled-runtime"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OldLogins:
-    """The names of the old cluster's logins, which are not in ZooKeeper."""
+    """The names of the old cluster's users and Docker registry logins. They are not in ZooKeeper, so are not copied."""
 
     users: Sequence[str] = ()
     registries: Sequence[str] = ()
@@ -46,6 +49,8 @@ class OldLogins:
 
 @dataclass(frozen=True, slots=True)
 class Difference:
+    """One thing that will work differently in the new cluster."""
+
     what: str
     names: Sequence[str]
     """The apps, jobs, users or settings that it concerns."""
@@ -56,20 +61,21 @@ class Difference:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Arrival:
-    """What becomes of the backup in the new cluster."""
+    """The adapted backup, and the ways in which it will behave differently in the new cluster."""
 
     data: Data
-    """The part that is restored."""
+    """The part of the backup that is restored, with the changes."""
     lost_features: Sequence[Difference]
     gained_rights: Sequence[Difference]
     risks: Sequence[Difference]
-    """These may do no harm, so they need not be accepted."""
+    """The differences that may do no harm, and so need not be accepted."""
     suspended: Sequence[str]
     """The apps and pods that are scaled to 0."""
     unscheduled: Sequence[str]
     """The jobs whose schedules are disabled."""
 
     def refusals(self) -> Iterator[Problem]:
+        """Yield one refusal for the lost features and one for the gained rights, if there are any."""
         fix = f"change what you can in this inventory, or in the old cluster before another backup ({PROCEDURE})"
         for id, heading, listed in (
             (LOST_FEATURES, "these will not work here as they did:", self.lost_features),
@@ -90,12 +96,15 @@ class _Definition(NamedTuple):
 
 
 def applies(cluster: Cluster, facts: Mapping[str, Facts], backup: Data) -> bool:
-    """Whether the backup is from bundled masters, and the cluster has others."""
+    """Whether the backup comes from the bundled runtime, and the cluster runs another Mesos."""
     return trees.REGISTRY in backup.mesos and not reads_registry_in_zookeeper(cluster, facts)
 
 
 def require_empty(cluster: Cluster, present: Data) -> None:
-    """Raises RefusedError. The volumes of a rehearsal would otherwise be kept in place of the last backup's."""
+    """Raise RefusedError if the cluster already has apps or jobs.
+
+    Otherwise the volumes from a trial restore would be kept in place of those from the final backup.
+    """
     if names := [*sorted(trees.apps(present)), *(f"job {id}" for id in trees.jobs(present))]:
         raise RefusedError(
             f"a backup of the bundled runtime needs an empty cluster of {cluster.mesos_kind.value}, and this one has "
@@ -106,7 +115,11 @@ def require_empty(cluster: Cluster, present: Data) -> None:
 
 
 def arrival(cluster: Cluster, backup: Data, saved: Collection[SavedVolume], logins: OldLogins) -> Arrival:
-    """Raises RefusedError if the cluster's Marathon cannot take the backup at all."""
+    """Return the backup as it will be restored into this cluster, and what will differ there.
+
+    `saved` has the volumes whose data is in the backup. Raises RefusedError if the cluster's Marathon cannot use the
+    backup at all.
+    """
     setup, records = _setup(cluster), trees.records(backup)
     if saved and not setup.reserves:
         raise RefusedError(
@@ -133,6 +146,7 @@ def arrival(cluster: Cluster, backup: Data, saved: Collection[SavedVolume], logi
 
 
 def _setup(cluster: Cluster) -> Setup:
+    """Return the settings by which the cluster's Marathon accepts definitions. Raises RefusedError if it has none."""
     hosts = cluster.with_role(Role.MARATHON)
     if not hosts:
         raise RefusedError("this cluster has no Marathon", fix="give a host that role, and run mesosctl bootstrap")
@@ -149,6 +163,10 @@ def _setup(cluster: Cluster) -> Setup:
 
 
 def _apps_and_pods(records: Mapping[str, Any]) -> Iterator[_Definition]:
+    """Yield the current version of each app and pod in Marathon's records.
+
+    The record `app:ID` names the current version, and `app:ID@VERSION` has its definition. Pods are stored likewise.
+    """
     for key in sorted(records):
         kind, _, id = key.partition(":")
         if kind in ("app", "pod") and "@" not in id:
@@ -157,6 +175,7 @@ def _apps_and_pods(records: Mapping[str, Any]) -> Iterator[_Definition]:
 
 
 def _grouped(findings: Iterable[tuple[str, str]]) -> list[Difference]:
+    """Turn pairs of a name and a description into one `Difference` for each description."""
     names = defaultdict(list)
     for name, what in dict.fromkeys(findings):
         names[what].append(name)
@@ -169,7 +188,10 @@ def _grouped(findings: Iterable[tuple[str, str]]) -> list[Difference]:
 def _by_effect(
     definitions: Iterable[_Definition], cluster: Cluster, setup: Setup
 ) -> Mapping[Effect, list[tuple[str, str]]]:
-    """Pairs of a definition's name and what differs for it."""
+    """Find what the new cluster treats differently in these definitions.
+
+    Returns, for each kind of effect, pairs of a definition's name and a description.
+    """
     agents = [agent_flags(cluster, host) for host in cluster.with_role(Role.AGENT)]
     hostnames, site = [flags["hostname"] for flags in agents], _site(cluster, agents)
 
@@ -181,6 +203,7 @@ def _by_effect(
             if difference.effect is Effect.REFUSED:
                 explained.add(field)
 
+        # Add Marathon's own objections, except to fields for which a difference already gives the reason.
         for violation in _violations(definition, setup):
             if violation.path not in explained:
                 found[Effect.REFUSED].append((definition.name, f"{violation.path}: {violation.message}"))
@@ -191,7 +214,7 @@ def _by_effect(
 
 
 def _site(cluster: Cluster, agents: Sequence[Mapping[str, str]]) -> Site:
-    """`agents` has the flags of each."""
+    """Return the properties of the cluster on which the differences depend. `agents` has the flags of each agent."""
     isolators = (flags.get("isolation", "") for flags in agents)
     return Site(
         runs_docker=any("docker" in flags.get("containerizers", "") for flags in agents),
@@ -203,7 +226,7 @@ def _site(cluster: Cluster, agents: Sequence[Mapping[str, str]]) -> Site:
 
 
 def _violations(definition: _Definition, setup: Setup) -> Sequence[Violation]:
-    """Why this cluster's Marathon would not take the definition."""
+    """Return the reasons for which this cluster's Marathon would reject the definition, if there are any."""
     spec = definition.spec
     try:
         if isinstance(spec, Pod):
@@ -218,9 +241,11 @@ def _violations(definition: _Definition, setup: Setup) -> Sequence[Violation]:
 def _left_behind(
     backup: Data, records: Mapping[str, Any], saved: Collection[SavedVolume], logins: OldLogins
 ) -> list[Difference]:
+    """Return what does not move to the new cluster: unsaved volumes, logins, settings and other programs' data."""
     saved_ids = {volume.id for volume in saved}
     unsaved = sorted({volume.app for volume in instances.volumes(backup) if volume.id not in saved_ids})
-    subscribers = ["event subscribers"] if records.get(trees.SUBSCRIBERS) else []  # their URLs may hold passwords
+    # The subscribers' URLs are not listed, because they may contain passwords.
+    subscribers = ["event subscribers"] if records.get(trees.SUBSCRIBERS) else []
     left = (
         Difference("volumes will be empty, because the backup lacks their data; back up with --volumes", unsaved),
         Difference("users cannot log in; there is only the administrator's login", logins.users),
@@ -231,11 +256,14 @@ def _left_behind(
     return [difference for difference in left if difference.names]
 
 
-# Changes to Marathon's records. None removes one.
+# Changes to Marathon's records, by key. A value of None removes the record.
 
 
 def _inactive_jobs(records: Mapping[str, Any]) -> dict[str, Any]:
-    """A run that was active continues in the old cluster, and must not start here too."""
+    """Return the changes that disable all job schedules and forget all active runs.
+
+    A run that was active continues in the old cluster, and must not start here too.
+    """
     changes = {}
     for key, record in records.items():
         if key.startswith(trees.JOB):
@@ -247,13 +275,18 @@ def _inactive_jobs(records: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _scaled_to_zero(records: Mapping[str, Any], ids: Collection[str]) -> dict[str, Any]:
-    """Instances with volumes stay as suspended ones, so that they still get their data."""
+    """Return the changes that scale these apps and pods to 0.
+
+    Their instances are removed, except those with volumes. Those stay as stopped instances, so that their data is still
+    restored.
+    """
     changes: dict[str, Any] = {}
     for id in ids:
         kind = "app" if f"app:{id}" in records else "pod"
         key = f"{kind}:{id}@{records[f'{kind}:{id}']}"
         scale = {"instances": 0} if kind == "app" else {"scaling": {**records[key]["scaling"], "instances": 0}}
         changes[key] = {**records[key], **scale}
+
     for key, record in records.items():
         if key.startswith(trees.INSTANCE) and record["app"][0] in ids:
             has_data = record.get("reservation") and record["goal"] != "Decommissioned"

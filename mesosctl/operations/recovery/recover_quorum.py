@@ -1,10 +1,12 @@
-"""`recover quorum`: makes a new ZooKeeper ensemble of the servers that survived the loss of a majority.
+"""`mesosctl recover quorum HOST…`: makes a new ZooKeeper ensemble of the servers that survived the loss of a majority.
 
-This gives up ZooKeeper's guarantee: the survivors may lack the last changes, and the lost servers are a quorum of their
-own if they return. Hence the steps: cut the lost hosts off, stop the servers, copy their data, configure everything
-without the lost hosts, and start the newest survivor first, so that no election is held without it.
+This gives up ZooKeeper's guarantees. The survivors may lack the last changes, and if the lost servers returned, they
+would form a quorum of their own. So the operation first blocks the routes to the lost hosts. It then stops the
+surviving servers, keeps a copy of their data, and configures everything without the lost hosts. The survivor with the
+newest data starts first, so that no election is held without it.
 
-The inventory is written last. Until then the same command finds the same hosts, on any control machine, and continues.
+The inventory is written last. Until then, the same command finds the same hosts on any control machine, and continues
+an interrupted recovery.
 """
 
 from __future__ import annotations
@@ -45,27 +47,32 @@ from mesosctl.tasks.zookeeper.members import server_data
 from mesosctl.templates.filters import sh
 
 ANSWER = "off"
+"""The word that the operator must type to confirm."""
 AGAIN = "The recovery is not finished. Run the same command again."
 NO_ANSWER = ("unreachable", "timeout", "unresolvable", "proxy-command")
-"""How a login to a host that is off fails."""
+"""The causes with which an SSH login fails if the host is switched off."""
 OVERRIDDEN = (
     *("zookeeper-members", "zookeeper-unfinished", "zookeeper-data"),
     *("mesos-master-left", "mesos-quorum-to-one", "mesos-quorum-step"),
 )
-"""The safety checks that forbid what this operation is for."""
+"""The ids of the safety checks that are overridden, because they forbid the very thing that this operation does."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rebuild(Plan):
+    """The plan to rebuild the ensemble without the lost hosts."""
+
     lost: Sequence[Host]
     inventory: bytes
-    """Its text without them."""
+    """The text of the inventory without the lost hosts."""
     after: Cluster
+    """The cluster that this text declares."""
     survivors: Mapping[str, ServerState]
     """The servers that have data, the newest first."""
     resumed: bool
-    """An earlier run has copied the data, and begun to configure the new ensemble."""
+    """Whether an earlier run has copied the data, and begun to configure the new ensemble."""
     losses: Losses
+    """The tasks and volumes that the newest survivor's data does not know, and that Marathon will give up."""
 
     @property
     def newest(self) -> str:
@@ -73,12 +80,12 @@ class Rebuild(Plan):
 
     @property
     def copy_name(self) -> str:
-        """The folder beside `version-2` that keeps a survivor's data as they were."""
+        """The name of the folder, next to ZooKeeper's `version-2`, that keeps a copy of a survivor's data."""
         return f"before-recovery-{self.survivors[self.newest].zxid:x}"
 
 
 class RebuildRefusal(SafetyRefusal):
-    """The recovery would release the volumes that its `plan` lists."""
+    """Raised if the recovery would release volumes that the operator has not agreed to lose. `plan` lists them."""
 
     def __init__(self, plan: Rebuild, refusals: Sequence[Problem]) -> None:
         self.plan = plan
@@ -86,12 +93,18 @@ class RebuildRefusal(SafetyRefusal):
 
 
 class RecoverQuorum(Operation[Rebuild, Outcome]):
+    """Rebuilds the ZooKeeper ensemble, and restarts the cluster, without the lost hosts."""
+
     action = "recover quorum"
-    # Other edits of the inventory are applied as well. A dangerous one has to wait until the cluster works again.
+    # No refusal can be overridden. Other edits of the inventory are applied as well, and a dangerous one has to wait
+    # until the cluster works again.
     accepts_with = ""
 
     def __init__(self, cluster: Cluster, lost: Sequence[str]) -> None:
-        """Raises UsageError and RefusedError unless the loss of these hosts is the loss of the quorum."""
+        """Check that the loss of the hosts in `lost` means the loss of the quorum, and that a server survives.
+
+        Raises UsageError or RefusedError otherwise.
+        """
         self._lost = [remove.host_named(cluster, name) for name in dict.fromkeys(lost)]
         servers = cluster.with_role(Role.ZOOKEEPER)
         survivors = [host.name for host in servers if host.name not in lost]
@@ -114,16 +127,21 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         return [host for host in context.cluster.hosts if host.name not in self.lost()]
 
     def plan(self, context: ClusterReader) -> Rebuild:
+        """Make sure that the lost hosts are really off, and find the survivor with the newest data."""
         inventory = self._inventory(context.cluster)
         after = context.with_inventory(inventory)
         servers = after.cluster.with_role(Role.ZOOKEEPER)
         self._check_survivors(after)
+
         members = {host.zookeeper_id for host in servers}
         resumed = any(set(context.facts[host.name].zookeeper.peers) == members for host in servers)
-        if not resumed:  # afterwards the lost hosts are cut off, and there is no way back
+        # A resumed run skips this check: the lost hosts are cut off by then, and there is no way back.
+        if not resumed:
             refuse(self._signs_of_life(context))
+
         survivors = server_states(after.on(*servers))
         state = next(iter(survivors.values())).data(after.cluster)
+
         is_or_are = "Is" if len(self._lost) == 1 else "Are"
         rebuilding = after.accepting(*OVERRIDDEN)
         return Rebuild(
@@ -147,31 +165,44 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             raise RebuildRefusal(plan, refused)
 
     def apply(self, plan: Rebuild, context: ClusterWriter) -> Outcome:
+        """Rebuild the ensemble, restart the other services, and give up what ran on the lost hosts."""
         after = context.with_inventory(plan.inventory).accepting(*OVERRIDDEN)
-        # One run each: a host that fails drops out of a run, and the others must not continue without it.
+
+        # Each phase is a run of its own. A host that fails drops out of a run, and the others must not go on to the
+        # next phase without it.
         run_steps(after, [Step(tasks.stage("prepare"), _prepared), *_software(after)], AGAIN)
         run_steps(after, stop("marathon", "mesos-master", "zookeeper"), AGAIN)
         if not plan.resumed:
             run_steps(after, [Step(tasks.Stage("copy", "A copy of ZooKeeper's data", ()), partial(_copy, plan))], AGAIN)
         run_steps(after, [_step("configure")], AGAIN)
+
+        # Start the newest survivor, then the other ZooKeeper servers, and then the services that come before Marathon.
         run_steps(after, [Step(tasks.Stage("newest", "The newest server", ()), partial(_started_first, plan))], AGAIN)
         start = [services.start_steps()[0], *_services()]
         run_steps(after, [step for step in start if step.stage.name in BEFORE_MARATHON], AGAIN)
-        # A new master does not know the tasks of a lost agent, so Marathon learns of their end only when it subscribes.
+
+        # A new master does not know the tasks of a lost agent, so Marathon learns that they are gone only when it
+        # subscribes. The agents must therefore be marked as gone before Marathon starts.
         for host in plan.lost:
             remove.mark_agent_gone(after, host)
         run_steps(after, [step for step in start if step.stage.name not in BEFORE_MARATHON], AGAIN)
+
         for host in plan.lost:
             remove.cancel_drain(after, host)
             remove.give_up_or_warn(after, host, volume_moves.hostnames(context.cluster, host))
         orphaned_workloads.end_former_marathons(after, plan.losses.former_marathons)
-        if after.cluster.keys.operator_public:  # without it, the next bootstrap updates the hosts' SSH files
+        # If this machine has no operator's key, the next bootstrap updates the hosts' SSH files.
+        if after.cluster.keys.operator_public:
             run_steps(after, [_step("access")], AGAIN)
         orphaned_workloads.await_release(after, plan.losses)
+
         context.write_inventory(plan.inventory)
         return Outcome()
 
     def _inventory(self, cluster: Cluster) -> bytes:
+        """Return the text of the inventory with the lost hosts moved to `lost_hosts`, and an automatic
+        `mesos.quorum`.
+        """
         text = edit.with_automatic_quorum(cluster.path, edit.read(cluster.path))
         for host in self._lost:
             text = edit.without_host(cluster.path, host.name, text)
@@ -179,7 +210,10 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         return text
 
     def _check_survivors(self, after: ClusterReader) -> None:
-        """A server that is neither lost nor asked might have the newest data, and would keep the old ensemble."""
+        """Raise RefusedError if a ZooKeeper, master or Marathon host is unreachable, but was not listed as lost.
+
+        Such a server might have the newest data, and would keep the list of the old ensemble.
+        """
         silent = [host.name for host in after.cluster.hosts if host.roles & DECISIVE and host.name not in after.facts]
         if silent:
             raise RefusedError(
@@ -188,7 +222,11 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             )
 
     def _signs_of_life(self, context: ClusterReader) -> list[Problem]:
-        """A refusal for each lost host that this machine or another host still reaches."""
+        """Return a refusal for each lost host that this machine or another host can still reach.
+
+        If there is none, but a survivor is part of a quorum, return a refusal for that instead.
+        """
+        # Try to log in to the lost hosts from this machine.
         witnesses: dict[str, list[str]] = {host.name: [] for host in self._lost}
         logins = context.on(*self._lost).log_in(context.connect(context.cluster))
         for host in self._lost:
@@ -197,12 +235,15 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             is_forwarded = failure is not None and failure.cause == "refused" and _may_be_forwarded(host)
             if not failure or not (failure.cause in NO_ANSWER or is_forwarded):
                 witnesses[host.name].append("this machine")
+
+        # Let the other hosts try the ports of the lost ones.
         with context.on(*(host for host in self.hosts(context) if host.name in context.facts)).open_run() as run:
             answers = probe.ask(run, "lost hosts", lambda host: _knocks(context.cluster, self._lost))
         raise_if_failed(run.report, "then run this again")
         for name in sorted(answers):
             for reached in set(answers[name].all("reached")):
                 witnesses[reached].append(name)
+
         fix = "switch it off, or start its ZooKeeper to regain the quorum. Two ensembles would both run the apps"
         if any(host.name not in logins.failures for host in self._lost):
             fix += ". If it was only reinstalled or emptied, it can stay: mesosctl recover quorum"
@@ -218,18 +259,22 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
 
 def _may_be_forwarded(host: Host) -> bool:
-    """Whether SSH goes somewhere else than to the address at which the other hosts reach it."""
+    """Whether SSH may connect to another address than the one at which the other hosts reach this host."""
     return bool(host.ssh.address or (host.place and host.place.kind in (AddressKind.FOUND, AddressKind.GIVEN)))
 
 
 def _knocks(cluster: Cluster, lost: Sequence[Host]) -> str:
+    """Return a shell program that reports which lost hosts answer on their SSH, ZooKeeper or master ports."""
     ports = (cluster.zookeeper.client_port, cluster.zookeeper.election_port, cluster.mesos.master.port)
     lines = (f"{host.name} {host.address} {port}" for host in lost for port in (host.sshd_port, *ports))
     return script("operations/recovery/recover_quorum.sh", {"knocks": "\n".join(lines)})
 
 
 def server_states(servers: ClusterReader) -> dict[str, ServerState]:
-    """The data of the servers that have any, the newest first. Raises MesosctlError."""
+    """Fetch the data of the ZooKeeper servers that have any, and return it by host name, the newest first.
+
+    Raises RefusedError if no server has data or if one has damaged files, and MesosctlError for other failures.
+    """
     states = {}
     with servers.open_run() as run:
         for host in run.hosts:
@@ -240,6 +285,7 @@ def server_states(servers: ClusterReader) -> dict[str, ServerState]:
             except server_files.DamagedFiles as error:
                 fix = "move its version-2 folders away, then run this again: it will copy the data of another survivor"
                 raise RefusedError(f"{error.what}; nothing was changed", where=host.name, fix=fix) from None
+
     if not states:
         fix = "set up a new cluster, then mesosctl restore FILE"
         raise RefusedError("no surviving ZooKeeper server has any data; nothing was changed", fix=fix)
@@ -251,12 +297,18 @@ def _step(name: str) -> Step:
 
 
 def _services() -> list[Step]:
-    """The stages of ZooKeeper's clients, with their services started. Some have settings that name the lost hosts."""
+    """Return the steps that configure and start the services which come after ZooKeeper.
+
+    They apply whole stages, because some of these services have settings that name the lost hosts.
+    """
     return [services.started(step.stage) for step in services.start_steps()[1:]]
 
 
 def _prepared(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """The routes that cut the lost hosts off must be set now, even if no master runs."""
+    """Return the resources of the stage `prepare`, with the service that cuts off the lost hosts set to start.
+
+    Its routes must be in place now, even if no master runs.
+    """
     resources = tasks.resources_of(tasks.stage("prepare"), cluster, host, facts)
     fence = lost_hosts.SERVICE
     return [
@@ -266,7 +318,10 @@ def _prepared(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _software(after: ClusterReader) -> list[Step]:
-    """Only for hosts that take over a role of the lost ones: a recovery must not upgrade the others."""
+    """Return a step that installs packages on the hosts that take over a role of the lost ones, if there are any.
+
+    The other hosts are left out, because a recovery must not upgrade them.
+    """
     new = {
         host.name
         for host in after.cluster.hosts
@@ -282,6 +337,7 @@ def _software(after: ClusterReader) -> list[Step]:
 
 
 def _copy(plan: Rebuild, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the commands that keep a copy of a survivor's ZooKeeper data on its host."""
     if host.name not in plan.survivors:
         return []
     copies: list[Resource] = []
@@ -296,7 +352,10 @@ def _copy(plan: Rebuild, cluster: Cluster, host: Host, facts: Facts) -> list[Res
 
 
 def _started_first(plan: Rebuild, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """The newest server, as far as it comes without the others: it answers, and waits for an election."""
+    """Return the resources that start ZooKeeper on the newest survivor, and none for other hosts.
+
+    Alone, that server can only wait for an election, so it counts as ready as soon as it answers.
+    """
     if host.name != plan.newest:
         return []
     answers = f"{zookeeper_service.srvr(cluster)} | grep -q ."

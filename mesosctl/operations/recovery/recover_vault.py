@@ -1,7 +1,10 @@
-"""`recover secrets`: makes a secured cluster manageable again after the control machine's state was lost.
+"""`mesosctl recover secrets`: makes a secured cluster manageable again after the control machine's state was lost.
 
-The hosts have all passwords and their own certificates, but not the key of the authority. So what they have is stored
-as the old generation of a rotation that has just begun, and `secure.rotate` does the rest, without an outage.
+The control machine, where mesosctl runs, keeps the cluster's certificates and passwords in its "vault". A "generation"
+is one certificate authority (CA) with one set of passwords, and a "rotation" replaces one generation by the next.
+
+The hosts have all passwords and their own certificates, but not the CA's private key. So what they have is stored as
+the old generation of a rotation that has just begun. `secure.rotate` then finishes that rotation, without an outage.
 """
 
 from __future__ import annotations
@@ -35,9 +38,9 @@ from mesosctl.tasks.zookeeper.tls import KEYSTORE
 from mesosctl.templates.filters import sh
 
 KEPT = ".before-recovery"
-"""Suffix of the copy of secrets that were not the cluster's."""
+"""The suffix of the copy that is kept if this machine had a vault that was not the cluster's."""
 FILES = ("ca.pem", "credentials", SEEDS, "zk", "zk-logins", "certificate.pem", "key.pem")
-"""Of the configuration directory."""
+"""The files that are read from each host's configuration directory."""
 
 HostFiles = Mapping[str, str]
 """The content of a host's `FILES` and of ZooKeeper's `KEYSTORE`; "" for a missing one."""
@@ -46,16 +49,21 @@ HostFiles = Mapping[str, str]
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RecoveryPlan(Plan):
     recovered: Vault | None = None
-    """The secrets to store; None if this machine has them, and only the rotation is left."""
+    """The vault to store, or None if this machine has it already and only the rotation is left."""
     replaces: bool = False
-    """This machine has secrets that are not the cluster's."""
+    """Whether this machine has a vault that is not the cluster's, and that will be replaced."""
     unreachable: Sequence[str] = ()
-    """The rotation has to wait for these hosts."""
+    """The hosts that cannot be reached. The rotation has to wait for them."""
     behind: Sequence[str] = ()
     """If there is nothing to recover, the hosts that have older secrets than this machine."""
 
 
 class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
+    """Rebuilds the vault from the hosts' files, and then rotates it.
+
+    With `pause`, the rotation stops while both the old and the new CA are valid.
+    """
+
     action = "recover secrets"
     works_without_vault = True
     accepts_with = action
@@ -68,25 +76,32 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
         return [require_all_hosts_selected("secrets are recovered from all hosts at once")]
 
     def plan(self, context: ClusterReader) -> RecoveryPlan:
+        """Find out how much of the vault this machine has, and read the rest from the hosts."""
         cluster, trusted = context.cluster, {name: facts.identity.authorities for name, facts in context.facts.items()}
         unreachable = list(context.unreachable)
         if not any(trusted.values()):
             if unreachable:
                 raise _no_master(context)
             raise RefusedError("no host has certificates or passwords to recover", fix="run: mesosctl secure")
+
+        # The stored vault is usable only if it matches the CAs that the hosts trust.
         stored = vault.read(ClusterState(cluster.state_dir))
         current = None if authority.out_of_date(cluster, trusted) else stored
+        # Without the CA's key no certificate can be issued, so a rotation to a new CA has to begin.
         if current and not current.newest.authority.key:
             current = vault.with_successor(replace(current, hosts={}), cluster)
             context = context.with_cluster(secured(cluster, current)).with_resolved_cluster()
         if current and not current.rotating:
             return RecoveryPlan(pending=False, behind=authority.behind(cluster, context.facts))
+
         plan = RecoveryPlan(question=f"Recover the secrets of {cluster.name}?", unreachable=unreachable)
         if not unreachable:
             rotating = context.accepting(secure.FRAMEWORKS, "zookeeper-login")
             plan = replace(plan, changes=[PlannedRun(rotating, workflow.steps_for(context.limit))])
+        # If only an ordinary rotation is unfinished, nothing has to be read from the hosts.
         if current and current is stored and not current.is_recovering:
             return plan
+
         files = _read_hosts(context)
         recovered = current or from_masters(cluster, files)
         if not recovered:
@@ -100,6 +115,7 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
         return Impact(applies=context.cluster, replaces_authority=replaces_authority)
 
     def apply(self, plan: RecoveryPlan, context: ClusterWriter) -> secure.Rotated:
+        """Store the recovered vault, and finish the rotation. Raises MesosctlError if a host is unreachable."""
         if plan.recovered:
             state = ClusterState(context.cluster.state_dir)
             context.record_change("certificates and passwords")
@@ -107,6 +123,7 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
                 if plan.replaces:
                     keep_copy(state.secrets, KEPT)
                 vault.write(state, plan.recovered)
+
         if plan.unreachable:
             raise MesosctlError(
                 "this machine has the cluster's passwords again, but they cannot be replaced while "
@@ -117,9 +134,10 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
 
 
 def from_masters(cluster: Cluster, files: Mapping[str, HostFiles]) -> Vault | None:
-    """The generations that the masters accept, followed by a new one. None if no master has intact files.
+    """Return a vault with the generations that the masters accept, followed by a new one.
 
-    In an interrupted rotation hosts are at most one step apart, so all of them accept what any master uses.
+    Returns None if no master has intact files. Masters with the most common `ca.pem` are tried first. One master is
+    enough: in an interrupted rotation the hosts are at most one step apart, so all of them accept what any master uses.
     """
     masters = [files[host.name] for host in cluster.with_role(Role.MASTER) if host.name in files]
     agreeing = Counter(master["ca.pem"] for master in masters)
@@ -136,7 +154,9 @@ def from_masters(cluster: Cluster, files: Mapping[str, HostFiles]) -> Vault | No
 
 
 def with_certificates(recovered: Vault, files: Mapping[str, HostFiles]) -> Vault:
-    """The secrets with the certificates that the hosts have. They stay in use until all trust the new authority."""
+    """Return the vault with the certificates that the hosts have. Those stay in use until all hosts trust the new
+    CA.
+    """
     hosts = {
         name if certificates.identifies_clients(certified.identity.certificate) else agent_principal(name): certified
         for name, host_files in files.items()
@@ -146,7 +166,11 @@ def with_certificates(recovered: Vault, files: Mapping[str, HostFiles]) -> Vault
 
 
 def _generations(cluster: Cluster, master: HostFiles, seeds: Sequence[Mapping[str, str]]) -> tuple[Generation, ...]:
-    """Each file lists the generations in the same order. What the inventory sets itself is in none."""
+    """Return the generations that a master's files contain: one for each CA in its `ca.pem`, without the CA's key.
+
+    All files list the generations in the same order. A password that the inventory sets itself belongs to no
+    generation. `seeds` has an entry for each generation, from the master's `SEEDS` file, or is empty without that file.
+    """
     credentials = json.loads(master["credentials"])["credentials"]
     logins = [master["zk"].removeprefix("zk://").rpartition("@")[0], *master["zk-logins"].split()]
     zookeeper = [login.partition(":")[2] for login in logins if login and has_made_login(cluster)] or [vault.password()]
@@ -165,11 +189,13 @@ def _generations(cluster: Cluster, master: HostFiles, seeds: Sequence[Mapping[st
 
 
 def _certified(files: HostFiles, recovered: Vault) -> Certified | None:
+    """Return a host's certificate and key, or None unless they match and one of the vault's CAs has issued them."""
     pem = files["certificate.pem"] + files["key.pem"] or files[KEYSTORE]
     return certificates.adopted(held.identity_in(pem), recovered.trusted)
 
 
 def _read_hosts(context: ClusterReader) -> dict[str, HostFiles]:
+    """Read `FILES` and ZooKeeper's keystore from all reachable hosts, and return them by host name."""
     paths = {name: f"{configuration_directory(context.cluster)}/{name}" for name in FILES} | {KEYSTORE: KEYSTORE}
     program = "".join(f'tell {name} "$(base64 -w 0 {sh(path)} 2>/dev/null)"\n' for name, path in paths.items())
     with context.on(*(host for host in context.cluster.hosts if host.name in context.facts)).open_run() as run:
@@ -182,6 +208,7 @@ def _read_hosts(context: ClusterReader) -> dict[str, HostFiles]:
 
 
 def _no_master(context: ClusterReader) -> MesosctlError:
+    """Return the error for a cluster whose masters cannot be reached, or have no intact files."""
     masters = [host.name for host in context.cluster.with_role(Role.MASTER)]
     for name, failure in context.unreachable.items():
         if name in masters:
@@ -194,5 +221,5 @@ def _no_master(context: ClusterReader) -> MesosctlError:
 
 
 def _nth(values: Sequence[str], index: int) -> str:
-    """A password that a rotation does not replace is listed only once."""
+    """Return the password of the generation at `index`. One that a rotation does not replace is listed only once."""
     return values[min(index, len(values) - 1)]

@@ -1,7 +1,8 @@
-"""`recover quorum` without hosts: regains the quorum after most ZooKeeper servers were reinstalled or emptied.
+"""Regains the quorum after most ZooKeeper servers were reinstalled or emptied.
 
-They stay members, and copy the survivors' data. Only those that complete a quorum are set up here, as
-`tasks.zookeeper.minority` explains. Once there is a leader, the rest is an ordinary `bootstrap`.
+This is what `mesosctl recover quorum` does if it is given no hosts. The empty servers stay members, and copy the data
+of the "survivors", which still have it. Only as many empty servers are started as a quorum needs, so that they cannot
+elect an empty leader (see `tasks.zookeeper.minority`). Once there is a leader, an ordinary `bootstrap` does the rest.
 """
 
 from __future__ import annotations
@@ -31,15 +32,22 @@ from mesosctl.tasks.zookeeper import minority
 from mesosctl.tasks.zookeeper.minority import Minority
 
 OVERRIDDEN = ("zookeeper-data", "zookeeper-members")
-"""The second takes an empty server that is configured, and not started yet, for an interrupted change of members."""
+"""The ids of the safety checks that this operation overrides.
+
+`zookeeper-members` would mistake an empty server that is configured, but not started yet, for an interrupted change of
+members.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Refill(Plan):
+    """The plan to start some empty servers next to the survivors."""
+
     servers: Minority
     survivors: Mapping[str, ServerState]
     """The servers that have data, the newest first."""
     losses: Losses
+    """The tasks and volumes that the newest survivor's data does not know, and that Marathon will give up."""
 
     @property
     def newest(self) -> str:
@@ -47,7 +55,7 @@ class Refill(Plan):
 
 
 class RefillRefusal(SafetyRefusal):
-    """The recovery would release the volumes that its `plan` lists."""
+    """Raised if the recovery would release volumes that the operator has not agreed to lose. `plan` lists them."""
 
     def __init__(self, plan: Refill, refusals: Sequence[Problem]) -> None:
         self.plan = plan
@@ -55,6 +63,8 @@ class RefillRefusal(SafetyRefusal):
 
 
 class RefillServers(Operation[Refill, Outcome]):
+    """Sets up just enough empty ZooKeeper servers for a quorum, and starts them with the survivors."""
+
     action = "recover quorum"
     accepts_with = ""
 
@@ -87,14 +97,18 @@ class RefillServers(Operation[Refill, Outcome]):
 
     def apply(self, plan: Refill, context: ClusterWriter) -> Outcome:
         servers = plan.servers
-        run_steps(_on(context, servers.empty), stop("zookeeper"), AGAIN)  # those that only lost a disk may be running
+        # Servers that have only lost a disk may be running.
+        run_steps(_on(context, servers.empty), stop("zookeeper"), AGAIN)
         run_steps(_on(context, servers.needed), _installation(), AGAIN)
         run_steps(_on(context, (*servers.survivors, *servers.needed)), _start(), AGAIN)
         return Outcome()
 
 
 def _diagnosed(context: ClusterReader) -> Minority:
-    """Raises RefusedError if the ensemble's trouble is another one."""
+    """Return which servers still have the data and which are empty.
+
+    Raises RefusedError if the ensemble has not lost its quorum to empty servers.
+    """
     cluster, facts = context.cluster, context.facts
     if servers := minority.find(cluster, facts):
         return servers
@@ -107,6 +121,7 @@ def _diagnosed(context: ClusterReader) -> Minority:
 
 
 def _require_same_members(context: ClusterReader, servers: Minority) -> None:
+    """Raise RefusedError if a survivor's list of members differs from the inventory's."""
     declared = {host.zookeeper_id for host in context.cluster.with_role(Role.ZOOKEEPER)}
     for name in servers.survivors:
         peers = context.facts[name].zookeeper.peers
@@ -120,11 +135,15 @@ def _require_same_members(context: ClusterReader, servers: Minority) -> None:
 
 
 def _on(context: Reader, names: tuple[str, ...]) -> Reader:
+    """Return a context for these hosts, in which the safety checks of `OVERRIDDEN` are accepted."""
     return context.on(*map(context.cluster.host, names)).accepting(*OVERRIDDEN)
 
 
 def _installation() -> list[Step]:
-    """Nothing of Mesos, whose version may differ from the survivors'. `bootstrap` knows how to upgrade."""
+    """Return the steps that install and configure ZooKeeper on an empty host.
+
+    Mesos is not installed, because its version may differ from the survivors'. `bootstrap` knows how to upgrade.
+    """
     stages = (
         tasks.stage("access"),
         tasks.stage("prepare"),

@@ -1,4 +1,12 @@
-"""`restore`: puts the apps, settings and volumes of a backup into a cluster."""
+"""The operation behind `mesosctl restore`, which puts the apps, settings and volumes of a backup into a cluster.
+
+It stops the services that use ZooKeeper, writes the masters' and Marathon's state there, and starts them again. It then
+"fills" persistent volumes, which means that it copies the backup's data into them. Until its volumes are filled, an
+instance is "held": Marathon creates the volumes, but starts no task. Running the command again resumes an interrupted
+restore.
+
+Whatever the cluster has and the backup lacks is lost, so the operator has to accept that first.
+"""
 
 from __future__ import annotations
 
@@ -58,43 +66,50 @@ NOT_FILLED = "Apps whose volumes have not been filled will stay stopped until th
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestorePlan(Plan):
+    """What a restore will write, and what the cluster will lose by it."""
+
     resumed: bool
-    """An earlier restore was interrupted."""
+    """Whether this continues an interrupted restore."""
     others: list[str]
-    """The backup's other trees in ZooKeeper that the cluster lacks."""
+    """The trees of other programs in ZooKeeper that the backup has and the cluster lacks."""
     lost: trees.Lost
+    """The apps and settings that the backup lacks, or has in another version."""
     empty_volumes: Sequence[str]
     """Apps that will start with an empty volume, because no agent of this cluster has theirs."""
     unsaved: Sequence[UnsavedInstance] = ()
     """The instances that will start empty because the backup is partial."""
     starts_zookeeper: bool = False
-    """ZooKeeper does not serve, so the plan knows nothing of its present data."""
+    """Whether ZooKeeper has to be started first. If so, the plan knows nothing of its present data."""
     workloads: Workloads = field(default_factory=Workloads)
+    """The tasks and volumes that the agents have now."""
     losses: Losses = field(default_factory=Losses)
+    """Those of them that the restored Marathon will give up."""
     ending_runs: Sequence[tuple[str, str]] = ()
-    """Jobs and their active runs that the backup lacks."""
+    """The active job runs that the backup lacks, each as the id of the job and that of the run."""
     filled: Sequence[SavedVolume] = ()
-    """The volumes of the backup that are filled from it. Its other ones still exist, and keep their newer data."""
+    """The volumes that will be filled from the backup. Its other volumes still exist, and keep their newer data."""
     only_fills: bool = False
-    """An earlier restore has done everything else."""
+    """Whether an earlier restore has done everything but fill the volumes."""
     places: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """By app, the hostname of each restored instance."""
     has_trash: bool = True
+    """Whether the agents have a trash, in which they keep the old contents of a replaced volume for a while."""
     fills: Sequence[Fill] = ()
-    """Where the `filled` volumes go."""
+    """The size and the possible destination of each volume in `filled`."""
     cost: FillCost = field(default_factory=FillCost)
+    """What filling them means for the agents' disks."""
     previous: Sequence[tuple[str, str]] = ()
-    """Without a trash: the host and the place where the contents of each replaced volume will be set aside."""
+    """If there is no trash: the host and the path at which the old contents of each replaced volume are set aside."""
     arrival: outgrowing.Arrival | None = None
-    """Set if the backup is from the bundled runtime, and the cluster has another."""
+    """Set if the backup comes from the bundled runtime (mesosctl's own Mesos), and the cluster runs another."""
 
     def trash_keeps_replaced(self, app: str) -> bool:
-        """Whether the disks of an app's volumes have room for their current data, next to all that is filled in."""
+        """Whether the disks of an app's volumes have room to keep the old contents, besides all the restored data."""
         volumes = (volume for volume in self.cost.replaced if volume.app == app)
         return all(volume.trash_keeps(self.cost.incoming_bytes(volume)) for volume in volumes)
 
     def trash_caveat(self, app: str) -> str:
-        """What the plan adds if one of those disks will be filling."""
+        """Return a warning to append in the plan if a disk with the app's volumes will be nearly full, or else ""."""
         volumes = (volume for volume in self.cost.replaced if volume.app == app)
         caveats = (volume.trash_caveat(self.cost.incoming_bytes(volume)) for volume in volumes)
         return next(filter(None, caveats), "")
@@ -107,7 +122,7 @@ class Restored(Outcome):
 
 
 class RestoreRefusal(SafetyRefusal):
-    """The restore would lose what its `plan` lists."""
+    """Raised if the restore would lose something that the operator has not accepted. `plan` lists the losses."""
 
     def __init__(self, plan: RestorePlan, refusals: Sequence[Problem], result: str) -> None:
         self.plan = plan
@@ -116,14 +131,18 @@ class RestoreRefusal(SafetyRefusal):
 
 @dataclass
 class Restore(Operation[RestorePlan, Restored]):
+    """Restores one backup."""
+
     data: Data
+    """The backup's contents of ZooKeeper."""
     made: str
     """When the backup was made."""
     keys: SecretKeys = field(default=(), repr=False)
     """The backup's keys for the secrets of apps."""
     saved: SavedData | None = None
+    """The backup's data of persistent volumes, or None if it has none."""
     unsaved: Sequence[UnsavedInstance] = ()
-    """What a partial backup lacks."""
+    """The instances whose volumes are missing from a partial backup."""
     replaced: Collection[str] = ()
     """Apps and groups whose volumes are filled even if they still exist."""
     logins: outgrowing.OldLogins = field(default_factory=outgrowing.OldLogins)
@@ -149,13 +168,20 @@ class Restore(Operation[RestorePlan, Restored]):
         check_lost(plan, context.accepted, self.made)
 
     def _plan(self, context: ClusterReader, *, zookeeper_serves: bool) -> RestorePlan:
+        """Compare the backup with what ZooKeeper and the agents have now, and return the plan.
+
+        If ZooKeeper does not serve, its data counts as empty.
+        """
         present = Data({}, {})
         if zookeeper_serves:
             with znodes.connected(context.cluster) as zookeeper:
                 present = trees.read(zookeeper, context.cluster)
+
         interrupted, question = trees.interrupted(present), f"Restore this into {context.cluster.name}?"
         arrival = self._arrival(context)
         backup = self._backup(arrival)
+
+        # An earlier restore has written the state, and was interrupted while it filled the volumes.
         if interrupted is None and (unfilled := self._to_fill(present)):
             nothing = trees.Lost((), ())
             return RestorePlan(
@@ -170,6 +196,7 @@ class Restore(Operation[RestorePlan, Restored]):
                 places=instances.hosts_by_app(present),
                 arrival=arrival,
             )
+
         if arrival and interrupted is None:
             outgrowing.require_empty(context.cluster, present)
         workloads = orphaned_workloads.ask(context)
@@ -177,8 +204,10 @@ class Restore(Operation[RestorePlan, Restored]):
         framework = trees.framework_after(data, present, workloads.summary)
         on_agents = orphaned_workloads.of(context, workloads, data, framework, former=trees.framework_id(present))
         lost = trees.lost(present, backup)
+        # An app that still has tasks is lost too, even if ZooKeeper no longer knows it.
         unknown_apps = {task.app for task in on_agents.tasks if task.app} - trees.apps(backup).keys()
         knows_agents = trees.agents(present) or not workloads.unasked
+
         return RestorePlan(
             question=question,
             resumed=interrupted is not None,
@@ -198,6 +227,7 @@ class Restore(Operation[RestorePlan, Restored]):
         )
 
     def _arrival(self, context: ClusterReader) -> outgrowing.Arrival | None:
+        """Return the backup adapted to another Mesos, or None if the cluster needs no such adaptation."""
         if not outgrowing.applies(context.cluster, context.facts, self.data):
             return None
         return outgrowing.arrival(context.cluster, self.data, self.saved.volumes if self.saved else (), self.logins)
@@ -206,6 +236,7 @@ class Restore(Operation[RestorePlan, Restored]):
         return arrival.data if arrival else self.data
 
     def _previous_places(self, cluster: Cluster, data: Data, workloads: Workloads) -> Iterator[tuple[str, str]]:
+        """Yield the host and the path at which the old contents of each replaced volume will be set aside."""
         filled = {volume.instance for volume in self._to_fill(data)}
         replaced = {volume.id for volume in instances.volumes(data) if volume.instance in filled}
         for volume in workloads.volumes:
@@ -213,6 +244,7 @@ class Restore(Operation[RestorePlan, Restored]):
                 yield volume.host, place
 
     def _fitted(self, backup: Data, present: Data, workloads: Workloads) -> Data:
+        """Return the backup's data with each instance on its present volumes, and held if those are to be filled."""
         filling = instances.Filling()
         if self.saved:
             filling = instances.Filling(
@@ -223,14 +255,14 @@ class Restore(Operation[RestorePlan, Restored]):
         return instances.fitted(backup, present, workloads.summary, filling)
 
     def _to_fill(self, data: Data) -> list[SavedVolume]:
-        """The saved volumes whose instances are held for them in this state of Marathon."""
+        """Return the saved volumes whose instances are held in `data`, a state of Marathon, until they are filled."""
         if not self.saved:
             return []
         held = instances.unfilled(data, self.saved.hold_reason)
         return [volume for volume in self.saved.volumes if volume.instance in held]
 
     def _fills(self, cluster: Cluster, data: Data) -> list[Fill]:
-        """Where those go, in this state of Marathon."""
+        """Return the size of each volume that is still to be filled in `data`, and where it is or may be created."""
         filled = self._to_fill(data)
         if not (filled and self.saved):
             return []
@@ -250,18 +282,21 @@ class Restore(Operation[RestorePlan, Restored]):
         return Impact(interrupted=plan.lost.apps)
 
     def apply(self, plan: RestorePlan, context: ClusterWriter) -> Restored:
+        """Restore the state, fill the volumes, and wait for the apps' tasks."""
         if plan.starts_zookeeper:
             context = start_zookeeper(context, "Nothing was restored. Run this again once ZooKeeper can start.")
         if plan.starts_zookeeper or context.shows_preview:
-            # ZooKeeper could not be read before, or apps may have changed while the operator was asked.
+            # Plan again: ZooKeeper could not be read before, or apps may have changed while the operator was asked.
             plan = self._plan(context, zookeeper_serves=True)
             check_lost(plan, context.accepted, self.made, "nothing was restored")
+
         empty: Sequence[str] = ()
         if plan.only_fills:
             run_steps(context, services.start_steps(), NOT_FILLED)
         else:
             empty = self._restore_state(plan, context)
         self._fill(context)
+
         drained = drained_hosts(context)
         waiting = {app: [drained[name] for name in names if name in drained] for app, names in plan.places.items()}
         with context.apis() as apis:
@@ -269,17 +304,20 @@ class Restore(Operation[RestorePlan, Restored]):
         return Restored(empty_volumes=empty, filled=plan.filled)
 
     def _restore_state(self, plan: RestorePlan, context: ClusterWriter) -> list[str]:
-        """Returns the apps that start with an empty volume.
+        """Stop the services, write the backup to ZooKeeper, and start them again.
 
-        Masters come first, because only they know the agents, and so the tasks of the backup that may still run.
+        Returns the apps that start with an empty volume. The masters are restored and started before Marathon's state
+        is written. Only they know the agents, and hence which tasks of the backup may still be running.
         """
         cluster, start, backup = context.cluster, services.start_steps(), self._backup(plan.arrival)
         secret_keys.install(context, self.keys)
         run_steps(context, stop_clients(), NOT_STOPPED)
+
         with _writing(context, "the masters' state") as zookeeper:
             trees.write_masters(zookeeper, cluster, backup, plan.others)
         run_steps(context, [step for step in start if step.stage.name in BEFORE_MARATHON], UNFINISHED)
         orphaned_workloads.end_former_marathons(context, plan.losses.former_marathons)
+
         with _writing(context, "Marathon's state") as zookeeper:
             data = self._fitted(backup, trees.read(zookeeper, cluster), plan.workloads)
             empty = trees.write_marathon(zookeeper, cluster, data, plan.workloads.summary)
@@ -287,6 +325,7 @@ class Restore(Operation[RestorePlan, Restored]):
             context.events.say(
                 f"{some(empty, 'in all')}: will start with an empty volume, because no agent has its old one"
             )
+
         rest = [step for step in start if step.stage.name not in BEFORE_MARATHON]
         run_steps(context, rest, NOT_FILLED if plan.filled else NOT_STARTED)
         orphaned_workloads.await_release(context, plan.losses)
@@ -302,7 +341,10 @@ class Restore(Operation[RestorePlan, Restored]):
             raise
 
     def _can_fill(self, context: ClusterReader) -> None:
-        """An earlier release would ignore the holds, and start the apps on empty volumes."""
+        """Refuse the restore if `replaced` names an app without saved volumes, or if Marathon cannot hold instances.
+
+        The Marathon of an earlier release would ignore the holds, and start the apps on empty volumes.
+        """
         require_matches(
             [volume.app for volume in self.saved.volumes] if self.saved else [], self.replaced, "the backup"
         )
@@ -321,7 +363,7 @@ class Restore(Operation[RestorePlan, Restored]):
 
 
 def check_programs(cluster: Cluster, facts: Mapping[str, Facts], data: Data) -> None:
-    """Raises RefusedError if the cluster's Marathon could not read what a backup holds."""
+    """Raise RefusedError if the backup has apps, jobs or secrets of another kind of Marathon than the cluster's."""
     if not (trees.apps(data) or trees.jobs(data) or trees.secrets(data)):
         return
     saved = MarathonKind.BUNDLED if trees.REGISTRY in data.marathon else MarathonKind.APACHE
@@ -335,6 +377,9 @@ def check_programs(cluster: Cluster, facts: Mapping[str, Facts], data: Data) -> 
 
 @contextmanager
 def _writing(context: ClusterWriter, what: str) -> Iterator[znodes.ZooKeeper]:
+    """Announce that `what` is being written, and yield a ZooKeeper client. On failure, warn of the unfinished
+    restore.
+    """
     context.events.say(f"Writing {what}")
     context.record_change(what, context.cluster.with_role(Role.ZOOKEEPER)[0].name)
     try:
@@ -346,7 +391,10 @@ def _writing(context: ClusterWriter, what: str) -> Iterator[znodes.ZooKeeper]:
 
 
 def check_login(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
-    """Raises MesosctlError for what would otherwise show only after the services have been stopped."""
+    """Raise MesosctlError if this machine has other ZooKeeper credentials than the cluster's services.
+
+    Without this check, that would show only after the services had been stopped.
+    """
     if any(refusal.id == "zookeeper-login" for refusal in zookeeper_state.refusals(cluster, facts)):
         raise MesosctlError(
             "the masters or Marathon log in to ZooKeeper with different credentials from this machine's; nothing "
@@ -356,13 +404,16 @@ def check_login(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
 
 
 def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "nothing was changed") -> None:
-    """Raises RestoreRefusal unless the operator accepted everything that would be lost.
+    """Raise RestoreRefusal unless the operator has accepted everything that the restore would lose.
 
-    A restore that resumes has already replaced apps and settings, but no volume is released before it ends.
+    `made` is the time of the backup, and `result` tells in the message what has happened so far. A resumed restore has
+    already replaced the apps and settings, so those need not be accepted again. Volumes do, because none is released
+    before a restore ends.
     """
     save = "`mesosctl backup OTHER-FILE` saves the apps and settings that ZooKeeper has now"
     fix = "set them up again afterwards" if plan.starts_zookeeper else save
     lost = f"these would be lost, as the backup of {made} lacks them or has other versions"
+
     losses = []
     if plan.lost.apps and not plan.resumed:
         text = f"{lost}: {some(plan.lost.apps, 'in all')}"
@@ -377,5 +428,6 @@ def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "
     if plan.arrival and not plan.only_fills:
         losses += plan.arrival.refusals()
     losses += plan.losses.refusals(f"the backup of {made} does not know of newer volumes")
+
     if refused := [loss for loss in losses if not accepted.covers(loss)]:
         raise RestoreRefusal(plan, refused, result)

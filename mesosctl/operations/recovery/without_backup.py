@@ -1,6 +1,7 @@
-"""`recover without-backup`: continues with a Marathon that has no apps, after ZooKeeper has lost its data.
+"""`mesosctl recover without-backup`: starts a new, empty Marathon after ZooKeeper has lost its data.
 
-The tasks of the former Marathon keep serving until the operator has run the apps again. A second call ends them.
+The tasks of the former Marathon keep running, so that they serve until the operator has deployed the apps again. A
+second call of the command, with `end_tasks`, then kills them.
 """
 
 from __future__ import annotations
@@ -26,13 +27,16 @@ AGAIN = "Run the same command again."
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FreshStart(Plan):
+    """The plan to give up the former Marathons."""
+
     restarts: bool
-    """False if the cluster has already started afresh."""
+    """Whether the services are restarted. False if an earlier call has already started the new Marathon."""
     tasks: Sequence[Task]
-    """Those of former Marathons; likewise the volumes."""
+    """The tasks of former Marathons."""
     volumes: Sequence[Volume]
+    """The volumes of former Marathons."""
     abandoned: Sequence[str]
-    """The ids of all former Marathons."""
+    """The framework ids of all former Marathons."""
 
 
 @dataclass
@@ -44,6 +48,7 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
         return [require_reachable(*DECISIVE), lambda context: check_login(context.cluster, context.facts)]
 
     def plan(self, context: ClusterReader) -> FreshStart:
+        """Find the tasks and volumes of former Marathons. Raises RefusedError if ZooKeeper has lost no data."""
         cluster = context.cluster
         is_lost, servers = disasters.lost_data(cluster, context.facts), disasters.serving(cluster, context.facts)
         current, abandoned = disasters.stored_frameworks(cluster, servers) if servers else ("", set())
@@ -53,6 +58,7 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
                 "there is no sign that ZooKeeper has lost its data; nothing was changed",
                 fix="mesosctl start-cluster starts what is stopped, and mesosctl doctor says what else is wrong",
             )
+
         workloads = orphaned_workloads.ask(context)
 
         def is_former(framework_id: str) -> bool:
@@ -76,7 +82,8 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
             run_steps(context, stop_clients(), AGAIN)
             context = start_zookeeper(context, AGAIN)
             run_steps(context, services.start_steps(), AGAIN)
-            # Last, because it ends the diagnosis, which lets an interrupted run resume.
+            # This comes last. Once the node exists the data no longer counts as lost, and an interrupted run could not
+            # resume.
             context.record_change("the previous Marathon is abandoned")
             with znodes.connected(context.cluster) as zookeeper:
                 node = context.cluster.marathon.zk_path + disasters.ABANDONED_NODE
