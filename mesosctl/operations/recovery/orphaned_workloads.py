@@ -119,24 +119,26 @@ def ask(context: ClusterReader) -> Workloads:
 
     # The facts show what a stopped agent has in its work directory, but not what it has on other disks.
     reports = [report_from_disk(agent.host, facts[agent.host].mesos) if agent.error else agent for agent in answers]
-    complete = {agent.host for agent in answers if not agent.error or _has_one_disk(facts[agent.host])}
+    fully_known = {agent.host for agent in answers if not agent.error or _has_one_disk(facts[agent.host])}
 
-    name = framework(cluster)
+    framework_name = framework(cluster)
     # The files of Apache's agent do not give the name of a task's framework, so the id stands in for it.
-    tasks = [
-        task for agent in reports for task in agent.tasks if task.app and task.framework in (name, task.framework_id)
-    ]
+    tasks: list[Task] = []
+    for report in reports:
+        for task in report.tasks:
+            if task.app and task.framework in (framework_name, task.framework_id):
+                tasks.append(task)
     volumes = [volume for agent in reports for volume in agent.volumes if volume.app]
 
     def hostnames(hosts: Sequence[Host]) -> frozenset[str]:
         return frozenset(agent_flags(cluster, host)["hostname"] for host in hosts)
 
-    unasked = [host for host in agents if host.name not in complete]
+    unasked = [host for host in agents if host.name not in fully_known]
     summary = trees.OnAgents(
         frameworks=frozenset({task.framework_id for task in tasks} | {volume.framework_id for volume in volumes}),
         volumes=frozenset(volume.id for volume in volumes),
         tasks=frozenset(() if cluster.can(Capability.REGISTRY_IN_ZOOKEEPER) else (task.id for task in tasks)),
-        asked=hostnames([host for host in agents if host.name in complete]),
+        asked=hostnames([host for host in agents if host.name in fully_known]),
         unasked=hostnames(unasked),
     )
 
@@ -200,16 +202,16 @@ def await_release(context: ClusterWriter, losses: Losses) -> None:
     """
     drained = drained_hosts(context).values() if losses.volumes else ()
     not_offered = {volume for volume in losses.volumes if volume.host in drained}
-    left = _unreleased(context, set(losses.volumes) - not_offered, losses.tasks)
-    if left:
+    unreleased = _unreleased(context, set(losses.volumes) - not_offered, losses.tasks)
+    if unreleased:
         marathon = services.restart_step(MARATHON, secrets.token_hex(4))
         run_steps(context, [marathon], "The volumes are not released yet. Next: mesosctl restart marathon")
-        left = _unreleased(context, left, losses.tasks)
+        unreleased = _unreleased(context, unreleased, losses.tasks)
 
-    left |= not_offered
-    if released := len(losses.volumes) - len(left):
+    unreleased |= not_offered
+    if released := len(losses.volumes) - len(unreleased):
         context.events.say(f"Released {plural(released, 'volume')}")
-    for volume in sorted(left, key=lambda volume: volume.id):
+    for volume in sorted(unreleased, key=lambda volume: volume.id):
         context.events.warn(
             f"{volume.host}: {volume.path} is not released yet, and will be once Marathon is offered it"
         )
@@ -226,9 +228,15 @@ def _unreleased(context: ClusterReader, volumes: Collection[Volume], ending: Col
     with context.apis() as apis:
         while left and time.monotonic() < min(began + END_SECONDS, last_task_seen + OFFER_SECONDS):
             time.sleep(1)
-            for report in apis.agent_reports([context.cluster.host(name) for name in {kept.host for kept in left}]):
+            for report in apis.agent_reports(
+                [context.cluster.host(name) for name in {remaining.host for remaining in left}]
+            ):
                 present = {volume.id for volume in report.volumes}
-                left = {kept for kept in left if kept.host != report.host or report.error or kept.id in present}
+                left = {
+                    remaining
+                    for remaining in left
+                    if remaining.host != report.host or report.error or remaining.id in present
+                }
                 if any(task.id in ending_ids for task in report.tasks):
                     last_task_seen = time.monotonic()
     return left

@@ -129,17 +129,17 @@ def arrival(cluster: Cluster, backup: Data, saved: Collection[SavedVolume], logi
 
     jobs = [msgspec.convert(records[trees.JOB + id], JobSpec) for id in trees.jobs(backup)]
     definitions = [*_apps_and_pods(records), *(_Definition(f"job {job.id}", job_app(job)) for job in jobs)]
-    found = _by_effect(definitions, cluster, setup)
+    findings = _by_effect(definitions, cluster, setup)
 
-    obstacles = [*found[Effect.REFUSED], *found[Effect.FAILS]]
+    obstacles = [*findings[Effect.REFUSED], *findings[Effect.FAILS]]
     suspended = sorted({name for name, _ in obstacles} & trees.apps(backup).keys())
     changes = {**_inactive_jobs(records), **_scaled_to_zero(records, suspended), trees.SUBSCRIBERS: None}
 
     return Arrival(
         data=Data(mesos={}, marathon=trees.with_records(backup, changes)),
-        lost_features=[*_grouped([*obstacles, *found[Effect.LOSS]]), *_left_behind(backup, records, saved, logins)],
-        gained_rights=_grouped(found[Effect.MORE_RIGHTS]),
-        risks=_grouped(found[Effect.RISK]),
+        lost_features=[*_grouped([*obstacles, *findings[Effect.LOSS]]), *_left_behind(backup, records, saved, logins)],
+        gained_rights=_grouped(findings[Effect.MORE_RIGHTS]),
+        risks=_grouped(findings[Effect.RISK]),
         suspended=suspended,
         unscheduled=[job.id for job in jobs if job.schedule],
     )
@@ -195,22 +195,22 @@ def _by_effect(
     agents = [agent_flags(cluster, host) for host in cluster.with_role(Role.AGENT)]
     hostnames, site = [flags["hostname"] for flags in agents], _site(cluster, agents)
 
-    found: dict[Effect, list[tuple[str, str]]] = {effect: [] for effect in Effect}
+    findings: dict[Effect, list[tuple[str, str]]] = {effect: [] for effect in Effect}
     for definition in definitions:
-        explained = set()
+        refused_fields = set()
         for field, difference in differences(definition.spec, site):
-            found[difference.effect].append((definition.name, str(difference)))
+            findings[difference.effect].append((definition.name, str(difference)))
             if difference.effect is Effect.REFUSED:
-                explained.add(field)
+                refused_fields.add(field)
 
         # Add Marathon's own objections, except to fields for which a difference already gives the reason.
         for violation in _violations(definition, setup):
-            if violation.path not in explained:
-                found[Effect.REFUSED].append((definition.name, f"{violation.path}: {violation.message}"))
+            if violation.path not in refused_fields:
+                findings[Effect.REFUSED].append((definition.name, f"{violation.path}: {violation.message}"))
 
         if not allowed_hostnames(definition.json, hostnames):
-            found[Effect.FAILS].append((definition.name, "the constraints allow none of this cluster's agents"))
-    return found
+            findings[Effect.FAILS].append((definition.name, "the constraints allow none of this cluster's agents"))
+    return findings
 
 
 def _site(cluster: Cluster, agents: Sequence[Mapping[str, str]]) -> Site:

@@ -140,7 +140,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             refuse(self._signs_of_life(context))
 
         survivors = server_states(after.on(*servers))
-        state = next(iter(survivors.values())).data(after.cluster)
+        newest_data = next(iter(survivors.values())).data(after.cluster)
 
         is_or_are = "Is" if len(self._lost) == 1 else "Are"
         rebuilding = after.accepting(*OVERRIDDEN)
@@ -156,7 +156,9 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             after=after.cluster,
             survivors=survivors,
             resumed=resumed,
-            losses=orphaned_workloads.of(after, orphaned_workloads.ask(after), state, trees.framework_id(state)),
+            losses=orphaned_workloads.of(
+                after, orphaned_workloads.ask(after), newest_data, trees.framework_id(newest_data)
+            ),
         )
 
     def check(self, plan: Rebuild, context: ClusterReader) -> None:
@@ -214,11 +216,13 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
         Such a server might have the newest data, and would keep the list of the old ensemble.
         """
-        silent = [host.name for host in after.cluster.hosts if host.roles & DECISIVE and host.name not in after.facts]
-        if silent:
+        unreachable = [
+            host.name for host in after.cluster.hosts if host.roles & DECISIVE and host.name not in after.facts
+        ]
+        if unreachable:
             raise RefusedError(
-                f"{host_list(silent, 60)} cannot be reached either; nothing was changed",
-                fix=f"bring it back, or list it too: mesosctl recover quorum {' '.join([*self.lost(), *silent])}",
+                f"{host_list(unreachable, 60)} cannot be reached either; nothing was changed",
+                fix=f"bring it back, or list it too: mesosctl recover quorum {' '.join([*self.lost(), *unreachable])}",
             )
 
     def _signs_of_life(self, context: ClusterReader) -> list[Problem]:
@@ -227,14 +231,14 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         If there is none, but a survivor is part of a quorum, return a refusal for that instead.
         """
         # Try to log in to the lost hosts from this machine.
-        witnesses: dict[str, list[str]] = {host.name: [] for host in self._lost}
+        reached_from: dict[str, list[str]] = {host.name: [] for host in self._lost}
         logins = context.on(*self._lost).log_in(context.connect(context.cluster))
         for host in self._lost:
             failure = logins.failures.get(host.name)
             # A forwarded port refuses connections when the machine behind it is off.
             is_forwarded = failure is not None and failure.cause == "refused" and _may_be_forwarded(host)
             if not failure or not (failure.cause in NO_ANSWER or is_forwarded):
-                witnesses[host.name].append("this machine")
+                reached_from[host.name].append("this machine")
 
         # Let the other hosts try the ports of the lost ones.
         with context.on(*(host for host in self.hosts(context) if host.name in context.facts)).open_run() as run:
@@ -242,14 +246,14 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         raise_if_failed(run.report, "then run this again")
         for name in sorted(answers):
             for reached in set(answers[name].all("reached")):
-                witnesses[reached].append(name)
+                reached_from[reached].append(name)
 
         fix = "switch it off, or start its ZooKeeper to regain the quorum. Two ensembles would both run the apps"
         if any(host.name not in logins.failures for host in self._lost):
             fix += ". If it was only reinstalled or emptied, it can stay: mesosctl recover quorum"
         refusals = [
             Problem("host-not-lost", (name,), f"it can still be reached from {host_list(reaching, 60)}", fix)
-            for name, reaching in witnesses.items()
+            for name, reaching in reached_from.items()
             if reaching
         ]
         if not refusals and (serving := [host.name for host in disasters.serving(context.cluster, context.facts)]):
@@ -322,18 +326,20 @@ def _software(after: ClusterReader) -> list[Step]:
 
     The other hosts are left out, because a recovery must not upgrade them.
     """
-    new = {
-        host.name
-        for host in after.cluster.hosts
-        if host.name in after.facts
-        and any(component.service not in after.facts[host.name].enabled for component in components.of(host))
-    }
+    hosts_with_new_role: set[str] = set()
+    for member in after.cluster.hosts:
+        if member.name not in after.facts:
+            continue
+        enabled = after.facts[member.name].enabled
+        if any(component.service not in enabled for component in components.of(member)):
+            hosts_with_new_role.add(member.name)
+
     step = _step("packages")
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
-        return step.resources(cluster, host, facts) if host.name in new else []
+        return step.resources(cluster, host, facts) if host.name in hosts_with_new_role else []
 
-    return [Step(step.stage, resources)] if new else []
+    return [Step(step.stage, resources)] if hosts_with_new_role else []
 
 
 def _copy(plan: Rebuild, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

@@ -86,12 +86,12 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
 
         # The stored vault is usable only if it matches the CAs that the hosts trust.
         stored = vault.read(ClusterState(cluster.state_dir))
-        current = None if authority.out_of_date(cluster, trusted) else stored
+        usable = None if authority.out_of_date(cluster, trusted) else stored
         # Without the CA's key no certificate can be issued, so a rotation to a new CA has to begin.
-        if current and not current.newest.authority.key:
-            current = vault.with_successor(replace(current, hosts={}), cluster)
-            context = context.with_cluster(secured(cluster, current)).with_resolved_cluster()
-        if current and not current.rotating:
+        if usable and not usable.newest.authority.key:
+            usable = vault.with_successor(replace(usable, hosts={}), cluster)
+            context = context.with_cluster(secured(cluster, usable)).with_resolved_cluster()
+        if usable and not usable.rotating:
             return RecoveryPlan(pending=False, behind=authority.behind(cluster, context.facts))
 
         plan = RecoveryPlan(question=f"Recover the secrets of {cluster.name}?", unreachable=unreachable)
@@ -99,14 +99,14 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
             rotating = context.accepting(secure.FRAMEWORKS, "zookeeper-login")
             plan = replace(plan, changes=[PlannedRun(rotating, workflow.steps_for(context.limit))])
         # If only an ordinary rotation is unfinished, nothing has to be read from the hosts.
-        if current and current is stored and not current.is_recovering:
+        if usable and usable is stored and not usable.is_recovering:
             return plan
 
         files = _read_hosts(context)
-        recovered = current or from_masters(cluster, files)
+        recovered = usable or from_masters(cluster, files)
         if not recovered:
             raise _no_master(context)
-        return replace(plan, recovered=with_certificates(recovered, files), replaces=bool(stored and not current))
+        return replace(plan, recovered=with_certificates(recovered, files), replaces=bool(stored and not usable))
 
     def impact(self, plan: RecoveryPlan, context: ClusterReader) -> Impact:
         if plan.unreachable:
@@ -157,11 +157,11 @@ def with_certificates(recovered: Vault, files: Mapping[str, HostFiles]) -> Vault
     """Return the vault with the certificates that the hosts have. Those stay in use until all hosts trust the new
     CA.
     """
-    hosts = {
-        name if certificates.identifies_clients(certified.identity.certificate) else agent_principal(name): certified
-        for name, host_files in files.items()
-        if (certified := _certified(host_files, recovered))
-    }
+    hosts: dict[str, Certified] = {}
+    for name, host_files in files.items():
+        if certified := _certified(host_files, recovered):
+            is_for_clients_too = certificates.identifies_clients(certified.identity.certificate)
+            hosts[name if is_for_clients_too else agent_principal(name)] = certified
     return replace(recovered, hosts={**recovered.hosts, **hosts})
 
 
@@ -173,18 +173,22 @@ def _generations(cluster: Cluster, master: HostFiles, seeds: Sequence[Mapping[st
     """
     credentials = json.loads(master["credentials"])["credentials"]
     logins = [master["zk"].removeprefix("zk://").rpartition("@")[0], *master["zk-logins"].split()]
-    zookeeper = [login.partition(":")[2] for login in logins if login and has_made_login(cluster)] or [vault.password()]
+    zookeeper_passwords = [login.partition(":")[2] for login in logins if login and has_made_login(cluster)]
+    if not zookeeper_passwords:
+        zookeeper_passwords = [vault.password()]
+
     generations = []
     for index, certificate in enumerate(held.blocks(master["ca.pem"], "CERTIFICATE")):
-        [made] = (entry.made for entry in authorities(certificate))
-        passwords = {
-            principal: _nth([entry["secret"] for entry in credentials if entry["principal"] == principal], index)
-            for principal in vault.PRINCIPALS
-            if principal != AGENT or not seeds
-        }
+        [created_at] = (entry.made for entry in authorities(certificate))
+        passwords: dict[str, str] = {}
+        for principal in vault.PRINCIPALS:
+            if principal == AGENT and seeds:
+                continue
+            listed = [entry["secret"] for entry in credentials if entry["principal"] == principal]
+            passwords[principal] = _nth(listed, index)
         passwords |= {name: seeds[index][name] for name in (AGENT, SEED) if seeds}
-        seconds = datetime.fromisoformat(made).replace(tzinfo=UTC).timestamp()
-        generations.append(Generation(seconds, Identity(certificate, ""), passwords, _nth(zookeeper, index)))
+        seconds = datetime.fromisoformat(created_at).replace(tzinfo=UTC).timestamp()
+        generations.append(Generation(seconds, Identity(certificate, ""), passwords, _nth(zookeeper_passwords, index)))
     return tuple(generations)
 
 

@@ -200,12 +200,14 @@ class Restore(Operation[RestorePlan, Restored]):
         if arrival and interrupted is None:
             outgrowing.require_empty(context.cluster, present)
         workloads = orphaned_workloads.ask(context)
-        data = self._fitted(backup, present, workloads)
-        framework = trees.framework_after(data, present, workloads.summary)
-        on_agents = orphaned_workloads.of(context, workloads, data, framework, former=trees.framework_id(present))
+        restored_data = self._fitted(backup, present, workloads)
+        framework = trees.framework_after(restored_data, present, workloads.summary)
+        agent_losses = orphaned_workloads.of(
+            context, workloads, restored_data, framework, former=trees.framework_id(present)
+        )
         lost = trees.lost(present, backup)
         # An app that still has tasks is lost too, even if ZooKeeper no longer knows it.
-        unknown_apps = {task.app for task in on_agents.tasks if task.app} - trees.apps(backup).keys()
+        unknown_apps = {task.app for task in agent_losses.tasks if task.app} - trees.apps(backup).keys()
         knows_agents = trees.agents(present) or not workloads.unasked
 
         return RestorePlan(
@@ -214,15 +216,15 @@ class Restore(Operation[RestorePlan, Restored]):
             starts_zookeeper=not zookeeper_serves,
             others=trees.missing(backup, present) if interrupted is None else interrupted,
             lost=replace(lost, apps=tuple(sorted({*lost.apps, *unknown_apps}))),
-            empty_volumes=trees.without_volumes(data, present, workloads.summary) if knows_agents else [],
-            unsaved=instances.starting_empty(self.unsaved, data, present, workloads.summary),
+            empty_volumes=trees.without_volumes(restored_data, present, workloads.summary) if knows_agents else [],
+            unsaved=instances.starting_empty(self.unsaved, restored_data, present, workloads.summary),
             workloads=workloads,
-            losses=on_agents,
+            losses=agent_losses,
             ending_runs=sorted(trees.active_runs(present) - trees.active_runs(backup)),
-            filled=self._to_fill(data),
-            fills=self._fills(context.cluster, data),
-            places=instances.hosts_by_app(data),
-            previous=list(self._previous_places(context.cluster, data, workloads)),
+            filled=self._to_fill(restored_data),
+            fills=self._fills(context.cluster, restored_data),
+            places=instances.hosts_by_app(restored_data),
+            previous=list(self._previous_places(context.cluster, restored_data, workloads)),
             arrival=arrival,
         )
 
