@@ -1,4 +1,8 @@
-"""Keeps the control machine's copy of the cluster record, for commands that ask no server.
+"""Caches the cluster record on the machine that runs mesosctl, for commands that contact no server.
+
+The record is what the cluster's servers remember about it: its members, their addresses and SSH host keys, and its
+certificates. The cache is in the cluster's local *state folder*, together with the users and the *vault* (the cluster's
+CA and passwords). `facts` is what each host has just reported, by host name.
 
 All functions raise MesosctlError if the state folder cannot be read or written.
 """
@@ -32,16 +36,18 @@ from mesosctl.tasks.record import certificates, recall
 
 
 def refresh(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
-    """Store the record, users and passwords that the servers have now. Nothing that a run only plans is stored."""
+    """Store the record, users and passwords that the servers have now. Changes that a run only plans are not stored."""
     if not recall.list_server_records(cluster, facts):
         return
 
     state, copies = ClusterState(cluster.state_dir), recall.list_known_records(cluster, facts)
-    if not diverged(copies):  # the cached copy may be the only evidence of that
+    # If the copies have diverged, keep the cached one as it is. It may be the only evidence of that.
+    if not diverged(copies):
         keep(cluster, max(copies, key=lambda copy: (len(copy.changes), copy.revision)))
     users.keep(cluster)
 
-    # The vault is updated only if the hosts trust this machine's CA, or none yet. It may be another cluster's.
+    # Update the vault only if the hosts trust this machine's CA, or no CA yet. Otherwise the vault may belong to
+    # another cluster.
     trusted = {authority for host in facts.values() for authority in host.identity.authorities}
     if cluster.vault and (not trusted or trusted & set(cluster.vault.authorities)):
         with state_folder(state):
@@ -52,7 +58,10 @@ def refresh(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
 
 
 def keep(cluster: Cluster, record: Record) -> None:
-    """Store a revision that a server has, and add its members' SSH host keys to this machine's known_hosts."""
+    """Cache a revision of the record that a server has, and add its members' SSH host keys to the local known_hosts.
+
+    The inventory's path is also added to the list of inventories that use this state folder.
+    """
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
         if read_cached(state) != record:
@@ -64,15 +73,17 @@ def keep(cluster: Cluster, record: Record) -> None:
 
 
 def adopt_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster | None:
-    """Return the cluster with the name that its servers record and that name's folder, or None if it keeps its own.
+    """Return the cluster under the name that its servers have recorded, or None if it keeps its present name.
 
-    This applies to an inventory without a name that lists exactly the servers of an existing cluster. Once the record
-    is stored in that folder, loading the inventory finds the name.
+    This applies only to an inventory that has no name and lists exactly the servers of an existing cluster. The result
+    points to the state folder for the recorded name. Once the record is stored there, loading the inventory finds that
+    name by itself.
     """
     found = recall.list_server_records(cluster, facts) if cluster.origins.is_unnamed else []
     record = merge_records(found) if found else None
     if not record or record.name == cluster.name or record.routes != folders.server_routes(cluster):
         return None
+    # The name becomes part of a path.
     if not re.fullmatch(r"\w[\w.-]*", record.name):
         return None
 
@@ -83,7 +94,10 @@ def adopt_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster
 
 
 def remember(cluster: Cluster) -> None:
-    """Store the addresses, ZooKeeper ids and other findings of `resolve_cluster`, for commands that ask no host."""
+    """Store what `resolve_cluster` has learned from the hosts, such as addresses and ZooKeeper ids.
+
+    Commands that contact no host read it from there.
+    """
     state = ClusterState(cluster.state_dir)
     if learned.read(state) != cluster.origins.learned:
         with state_folder(state):
@@ -98,7 +112,10 @@ def forget(cluster: Cluster) -> None:
 
 
 def machine(cluster: Cluster, *, create: bool = False) -> str:
-    """Return this machine's token for `Author.machine`, or "" if it has never changed the record."""
+    """Return the random token that marks this machine's changes in the record (`Author.machine`).
+
+    If the machine has no token yet, return "", or with `create` make one.
+    """
     state = ClusterState(cluster.state_dir)
     if create and not lines_of(state.machine):
         with state_folder(state):
@@ -108,14 +125,17 @@ def machine(cluster: Cluster, *, create: bool = False) -> str:
 
 def _list_missing_host_keys(cluster: Cluster, record: Record, known: KnownHosts) -> list[str]:
     """Return the lines to add to known_hosts. A key that this machine already has for a host is never replaced."""
-    # A copy of a pinned key would outlive a correction of the inventory, and messages would name the wrong place.
+    # Skip hosts whose keys the inventory pins. A copy in known_hosts would outlive a correction of the inventory, and
+    # error messages would point to the wrong file.
     pinned = {host.entry for host in cluster.hosts if host.has_pinned_keys}
+
     lines = []
     for member in record.members:
         names = dict.fromkeys((member.address, member.name))
         port = int(member.settings.get("ssh", {}).get("port", 22))
         if member.address not in pinned and not any(known.entries(name, port) for name in names):
-            # Not under its name, which a copy of the inventory gives to another host.
+            # Store the key under the member's address, not its name. A copy of the inventory may give that name to
+            # another host.
             lines += [f"{known_name(member.address, port)} {key}" for key in member.host_keys]
     return lines
 

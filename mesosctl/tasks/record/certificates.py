@@ -1,7 +1,9 @@
-"""Gives a secured cluster its current passwords, and a certificate for each host.
+"""Assembles the current passwords of a secured cluster, and a certificate for each host.
 
-Together they are the cluster's *vault*. No single machine is sure to have all of it: the masters keep the passwords,
-each host keeps its own certificate, and only control machines have the CA's private key.
+Together these are the cluster's *vault*. No single machine is sure to have all of it: the masters keep the passwords,
+each host keeps its own certificate, and only the control machines, on which mesosctl runs, have the CA's private key.
+The *cluster record* on the servers lists which certificates were issued and revoked. `facts` is what each host has
+reported, by host name.
 """
 
 from __future__ import annotations
@@ -30,12 +32,12 @@ def issue_missing_certificates(cluster: Cluster, facts: Mapping[str, Facts]) -> 
     if not cluster.vault:
         return cluster
 
-    # If this machine has stored no vault, loading the inventory has generated one, in case the cluster is new. That
-    # one counts only if the masters have none either.
+    # If this machine has no stored vault, one was generated while loading the inventory, in case the cluster is new.
+    # That vault is used only if the masters have none either.
     has_stored_vault = ClusterState(cluster.state_dir).secrets.exists()
     current = merge_current_vault(cluster, cluster.vault if has_stored_vault else None, facts) or cluster.vault
 
-    # Hosts that trust no CA yet can be given a new one, in place of one whose key is on another machine.
+    # If the CA's key is on another machine but no host trusts the CA yet, it can simply be replaced by a new one.
     if not current.signer and _no_host_trusts_a_ca(cluster, facts):
         current = vault.with_new_authority(current, cluster)
 
@@ -54,8 +56,10 @@ def merge_current_vault(cluster: Cluster, own: Vault | None, facts: Mapping[str,
     for of_master in _read_masters_vaults(cluster, facts):
         if not current:
             current = of_master
-        elif vault_merge.are_related(current, of_master):  # an unrelated one may be another cluster's, and is refused
+        # An unrelated vault may belong to another cluster. It is ignored here, and a safety check refuses the run.
+        elif vault_merge.are_related(current, of_master):
             current = vault_merge.merged(current, of_master, may_replace=True)
+
     if not (current and cluster.record):
         return current
 
@@ -63,8 +67,8 @@ def merge_current_vault(cluster: Cluster, own: Vault | None, facts: Mapping[str,
     if cluster.record.revision:
         current = _keep_recorded_certificates(current, cluster.record)
     else:
-        # Before there was a record, clusters that shared a state folder revoked each other's hosts in it. So a
-        # revocation of a certificate that is still installed is a mistake.
+        # The record has never been stored. Before records existed, clusters that shared a state folder revoked each
+        # other's hosts in it. So a revocation of a certificate that is still installed is a mistake, and is dropped.
         in_use = {fingerprint(held.identity_in(pem).certificate) for files in installed.values() for pem in files.own}
         genuine = (revocation for revocation in current.revoked if in_use.isdisjoint(revocation.certificates))
         current = replace(current, revoked=merge_revocations(cluster.record.revoked, genuine))
@@ -73,7 +77,10 @@ def merge_current_vault(cluster: Cluster, own: Vault | None, facts: Mapping[str,
 
 
 def _keep_recorded_certificates(current: Vault, record: Record) -> Vault:
-    """Return the vault with the record's certificates and revocations. Any others have never reached a host."""
+    """Return the vault with only the certificates and revocations that the record lists.
+
+    Any others were prepared by an interrupted run, and have never reached a host.
+    """
     recorded = {entry.fingerprint for entry in record.issued}
     hosts = {
         holder: certified

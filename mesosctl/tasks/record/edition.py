@@ -1,4 +1,9 @@
-"""Finds out from the hosts which edition of the defaults a cluster has, and whether the cluster is new."""
+"""Finds out from the hosts which edition of the defaults a cluster has, and whether the cluster is new.
+
+An *edition* is a numbered set of default values for the inventory's keys, chosen with the key `defaults`. An existing
+cluster keeps its edition when mesosctl is upgraded. The number is stored in the cluster record on the servers, and in a
+small identity file (its *mark*) on every host. `facts` is what each host has reported, by host name.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +17,7 @@ from mesosctl.tasks import identity
 from mesosctl.tasks.record import recall
 
 _UNRECORDED = 1
-"""Earlier releases recorded no edition, and knew no other."""
+"""The edition of a cluster that has recorded none. The releases that recorded no edition knew only this one."""
 
 
 def choose_for_record(cluster: Cluster) -> int:
@@ -21,7 +26,7 @@ def choose_for_record(cluster: Cluster) -> int:
 
 
 def read_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> int:
-    """Return the edition that the cluster has had so far. Agents are believed only if no server has answered."""
+    """Return the edition that the cluster has had so far. The marks of agents count only if no server has answered."""
     copies = recall.list_known_records(cluster, facts)
     in_record = merge_records(copies).edition if copies else _UNRECORDED
     marks = (host.identity.record for host in recall.select_server_facts(cluster, facts) or facts.values())
@@ -36,7 +41,8 @@ def is_raised(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
 def is_new(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     """Return whether the cluster is new: all hosts that answered are blank, and no state was imported for it.
 
-    All servers must have answered. Other hosts may be silent, unless this machine remembers the cluster.
+    All servers must have answered. If this machine has a cached record of the cluster, all other hosts must have
+    answered too.
     """
     if ClusterState(cluster.state_dir).imported.exists() or not facts or not all(map(is_blank, facts.values())):
         return False

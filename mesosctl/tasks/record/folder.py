@@ -1,6 +1,11 @@
-"""Gives a cluster a folder of its own on the control machine, once its hosts show that it has a namesake's.
+"""Gives a cluster a state folder of its own, when it turns out to be using that of another cluster with the same name.
 
-Secrets go along only if the hosts already have them, or if they were imported for this inventory.
+A *state folder* holds a cluster's keys, secrets and cached record on the machine that runs mesosctl. It is found by the
+cluster's name, so two clusters with one name start out with the same folder. The hosts' `facts` (what they have
+reported) show whose it is. Secrets are copied to the new folder only if the hosts already use them, or if they were
+imported for this inventory.
+
+A server is identified by its *route*: its address together with the way to reach it over SSH.
 """
 
 from __future__ import annotations
@@ -22,13 +27,20 @@ from mesosctl.tasks.ssh.keys import key_of
 
 
 def other_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
-    """The servers of the cluster that the folder belongs to; none if that is this one, or if it is unused."""
+    """Return the servers of the other cluster that the state folder belongs to.
+
+    The result is empty if the folder belongs to this cluster or is unused. The best evidence is the folder's cached
+    record. Without one, its list of servers is used, and last the hosts that it has certificates for.
+    """
     state = ClusterState(cluster.state_dir)
     own = {*folders.server_routes(cluster), *cluster.lost_hosts}
     if cached := read_cached(state):
         return set() if cached.id in _ids(cluster, facts) or cached.routes & own else cached.routes
+
     if any(identity.own_addresses(host) for host in facts.values()):
-        return set()  # the folder is from before the record, and the servers may all have changed since
+        # The folder is older than cluster records and cannot be judged, because all servers may have changed since.
+        return set()
+
     if named := set(lines_of(state.members)):
         return set() if named & own else named
     certified = without_record.certified_servers(state) if cluster.vault else set()
@@ -36,37 +48,51 @@ def other_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
 
 
 def is_in_doubt(cluster: Cluster) -> bool:
-    """Whether only the hosts can tell if the folder is this cluster's."""
+    """Return whether the state folder looks like another cluster's, so that the hosts have to be asked."""
     return bool(other_servers(cluster, {}))
 
 
 def is_rebuilt(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Whether the hosts are new, and the folder's secrets were imported for their inventory."""
+    """Return whether the cluster is being rebuilt: its hosts are new, and the folder was imported for this
+    inventory.
+    """
     are_new = not any(host.identity.record or identity.own_addresses(host) for host in facts.values())
     return are_new and is_noted(cluster.path, ClusterState(cluster.state_dir).imported)
 
 
 def must_move(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Whether the folder is another cluster's. A rebuilt one inherits it, unless it belongs to other inventories."""
+    """Return whether the cluster needs another state folder, because the present one belongs to another cluster.
+
+    A cluster that is being rebuilt inherits the folder instead, unless only other inventories have used it.
+    """
     state = ClusterState(cluster.state_dir)
     if not (recall.select_server_facts(cluster, facts) and other_servers(cluster, facts)):
         return False
+
     cached, silent = read_cached(state), folders.routes(host for host in cluster.hosts if host.name not in facts)
     if cached and any(member.route in silent for member in cached.members):
-        return False  # that member might have the folder's id
+        # That member has not answered, and might have the same cluster id as the folder.
+        return False
+
     may_inherit = not state.inventories.exists() or is_noted(cluster.path, state.inventories)
     return not (may_inherit and is_rebuilt(cluster, facts))
 
 
 def move(cluster: Cluster, facts: Mapping[str, Facts]) -> Path:
-    """Make the inventory lead to the folder with its hosts' id, or to a new one. Raises MesosctlError."""
+    """Give the cluster its own state folder, and return its path. Raise MesosctlError if it cannot be written.
+
+    This is an existing folder with the hosts' cluster id if there is one, and otherwise a new folder. The cluster's
+    servers are written into it, and by that list the inventory finds it from now on.
+    """
     servers = "".join(f"{server}\n" for server in sorted(folders.server_routes(cluster)))
     with state_folder(namesakes(cluster.name)[0]):
         if own := folder_with_id(cluster.name, _ids(cluster, facts)):
             write_private(own.members, servers)
             return own.folder
+
         target = next(state.folder for state in folders.further(cluster.name) if not state.folder.exists())
-        with tempfile.TemporaryDirectory(dir=target.parent, prefix=".") as scratch:  # it appears whole, or not at all
+        # Build the folder elsewhere and rename it, so that it appears complete or not at all.
+        with tempfile.TemporaryDirectory(dir=target.parent, prefix=".") as scratch:
             new = ClusterState(Path(scratch) / target.name)
             new.folder.mkdir(mode=0o700)
             for path in filter(Path.exists, _taken_along(cluster, facts)):
@@ -78,9 +104,15 @@ def move(cluster: Cluster, facts: Mapping[str, Facts]) -> Path:
 
 
 def _taken_along(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Path]:
+    """Yield the paths in the old state folder that belong to this cluster too. They need not exist.
+
+    The vault is copied if the hosts trust its CA, and the SSH keys if the hosts accept the operator key. A rebuilt
+    cluster gets the vault, the users and Marathon's secret keys in any case.
+    """
     state, rebuilt = ClusterState(cluster.state_dir), is_rebuilt(cluster, facts)
     trusted = {authority for host in facts.values() for authority in host.identity.authorities}
     accepted = {key_of(line) for host in facts.values() for lines in host.ssh.operator_keys.values() for line in lines}
+
     yield state.known_hosts
     if rebuilt:
         yield from (state.users, state.secret_keys)
@@ -92,5 +124,6 @@ def _taken_along(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Path]
 
 
 def _ids(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
+    """Return every cluster id that the hosts have reported."""
     ids = {host.identity.record.id for host in facts.values() if host.identity.record}
     return ids | {copy.id for copy in recall.list_server_records(cluster, facts)}

@@ -1,7 +1,9 @@
-"""Compares the hosts of an inventory with the members in the cluster record.
+"""Compares the hosts of an inventory with the members in the cluster record, the list that the servers keep.
 
 The record knows a member by its *entry*, the name or address under which the inventory lists it. `Member.address` holds
-that entry. A member that the inventory no longer has is called *unlisted*.
+that entry. A member that the inventory no longer has is called *unlisted*. `facts` is what each host has reported over
+SSH, by host name; a host that has not answered has none. Each host also stores the addresses that it has had, in a file
+called its *mark*.
 """
 
 from __future__ import annotations
@@ -28,7 +30,8 @@ def plan_members(
     """
     keys = {member.address: member.host_keys for member in record.members}
     known = {*record.roles, *find_new_entries(cluster, facts).values()}
-    if not record.revision:  # the hosts may be older than the record
+    # The record has never been stored, so the cluster may already have hosts that only its configuration mentions.
+    if not record.revision:
         known.update(address for of_host in facts.values() for address in configured_peers(of_host))
 
     def build_member(host: Host) -> Member:
@@ -53,7 +56,10 @@ def find_unlisted(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Member]:
 
 
 def build_host(cluster: Cluster, member: Member) -> Host:
-    """Return enough of a host to ask an unlisted member for its facts, with the login of a listed host."""
+    """Return a `Host` for an unlisted member, with just enough settings to connect to it and gather its facts.
+
+    The SSH credentials are borrowed from a host in the inventory.
+    """
     way = member.settings.get("ssh", {})
     peer = find_host_with_same_login(cluster, member)
     ssh = peer.ssh if peer else replace(cluster.hosts[0].ssh, user=way.get("user", cluster.hosts[0].ssh.user))
@@ -72,10 +78,10 @@ def build_host(cluster: Cluster, member: Member) -> Host:
 
 
 def find_host_with_same_login(cluster: Cluster, member: Member) -> Host | None:
-    """Return a host of the inventory whose login should also work for an unlisted member, or None.
+    """Return a host of the inventory whose SSH credentials should also work for an unlisted member, or None.
 
-    The record may have a colleague's account for the member. This operator's own account is then taken from a host that
-    was recorded with the same one.
+    A colleague may have written the record, with their own SSH user. In that case, a host that was recorded with the
+    same user as the member shows which user the present operator logs in as.
     """
     recorded = cluster.record.members if cluster.record else ()
     alike = {other.address for other in recorded if other.user == member.user}
@@ -85,10 +91,11 @@ def find_host_with_same_login(cluster: Cluster, member: Member) -> Host | None:
 
 
 def keep_recorded_accounts(present: Sequence[Member], recorded: Sequence[Member]) -> tuple[Member, ...]:
-    """Return the `present` members with their recorded SSH accounts, wherever that loses no information.
+    """Return the `present` members with their recorded SSH users, wherever that loses no information.
 
-    Colleagues log in under their own accounts, which should not cause a new revision each time. If all hosts of one
-    recorded account now have the same other one, `find_host_with_same_login` can still find the present account.
+    Colleagues log in as different users, and that should not cause a new revision of the record each time. A member
+    keeps its recorded user if other hosts were recorded with that user too, and all of them now have one and the same
+    user. `find_host_with_same_login` can then work out the present user from those hosts.
     """
     before = {member.address: member for member in recorded}
     users_now: dict[str, list[str]] = {}
@@ -99,6 +106,7 @@ def keep_recorded_accounts(present: Sequence[Member], recorded: Sequence[Member]
     def as_recorded(member: Member) -> Member:
         if member.address not in before:
             return member
+
         user = before[member.address].user
         has_peers = len(users_now[user]) > 1 or len(present) == 1  # the only host cannot become unlisted
         return member.with_user(user) if has_peers and len(set(users_now[user])) == 1 else member
@@ -135,7 +143,8 @@ def find_new_entries(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, 
 def find_new_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
     """Return the present name of each member that was renamed, by its former name."""
     members = cluster.record.members if cluster.record else ()
-    # A host that was reinstalled has nothing of its predecessor's.
+    # Leave out reinstalled hosts, which run none of our services. Such a host has nothing in common with the member
+    # that had its entry.
     by_entry = {host.entry: host for host in cluster.hosts if host.name not in facts or facts[host.name].enabled}
     pairs = [(member, by_entry[member.address]) for member in members if member.address in by_entry]
     pairs += find_successors(cluster, facts)
@@ -167,9 +176,10 @@ def plan_changes(cluster: Cluster, record: Record, author: Author) -> Iterator[R
 def find_undone_changes(
     cluster: Cluster, record: Record, facts: Mapping[str, Facts], machine: str
 ) -> Iterator[RecordedChange]:
-    """Yield the changes of other control machines that the inventory would revert, as an old checkout does.
+    """Yield the membership changes by other machines that the inventory would revert, as an outdated checkout would.
 
-    `machine` is this control machine's token, whose own changes may be reverted. With "", every change counts.
+    `machine` is the token of the machine that runs mesosctl now. Its own changes may be reverted, and are not yielded.
+    If it is "", every change counts. At most one change is yielded for each host.
     """
     explained = {*_list_lost_entries(cluster), *find_new_entries(cluster, facts)}
     for planned in plan_changes(cluster, record, Author(user="")):
@@ -178,7 +188,8 @@ def find_undone_changes(
 
         past = [change for change in record.changes if change.address == planned.address]
 
-        # A host that was removed must not return unnoticed with other roles either.
+        # Find the last change that moved the host away from the roles that it would now get. If the host would be
+        # added, any change counts: a removed host must not return unnoticed with other roles either.
         starts = [index for index, change in enumerate(past) if change.before == planned.after or not planned.before]
         since = past[starts[-1] :] if starts else []
         yield from [change for change in since if not machine or change.author.machine != machine][:1]
@@ -190,12 +201,13 @@ def _map_known_addresses(cluster: Cluster) -> dict[str, ClusterAddress]:
 
 
 def _list_lost_entries(cluster: Cluster) -> set[str]:
-    """Return the entries of the hosts in `lost_hosts`, which lists them by IP address."""
+    """Return the addresses in the inventory's `lost_hosts`, and the entries of the hosts that had those addresses."""
     behind = (entry for entry, place in _map_known_addresses(cluster).items() if place.ip in cluster.lost_hosts)
     return {*cluster.lost_hosts, *behind}
 
 
 def _list_recorded_roles(host: Host) -> tuple[str, ...]:
+    """Return a host's roles as the record stores them: with those that were left out, and without `names`."""
     return tuple(sorted(map(str, (host.roles | host.left_out) - {Role.NAMES})))
 
 
@@ -203,6 +215,7 @@ def _export_settings(host: Host) -> dict[str, Any]:
     """Return a host's settings as an inventory writes them, without the operator's own keys and passwords."""
     usual = Ssh()
     ssh = {key: getattr(host.ssh, key) for key in ("address", "user", "port", "jump")}
+
     settings = {
         "address": host.address if host.place and host.place.kind is AddressKind.GIVEN else "",
         "ssh": {key: str(value) for key, value in ssh.items() if value != getattr(usual, key)},
@@ -219,4 +232,5 @@ def _export_settings(host: Host) -> dict[str, Any]:
         "zone": host.zone,
         "region": host.region,
     }
+
     return {key: value for key, value in settings.items() if value}

@@ -1,6 +1,10 @@
-"""Reads the cluster record from the servers' facts and the control machine's cache, and applies it to a cluster.
+"""Finds the newest cluster record, and applies it to the cluster that the inventory declares.
 
-Only servers are believed about anything but themselves, because whoever runs tasks may be root on an agent.
+The *record* is what the servers (the hosts with ZooKeeper, a master or Marathon) remember about their cluster. Its
+copies come from the servers' `facts`, which they report over SSH, and from the cache on the control machine, where
+mesosctl runs. Every host also has a *mark*, a small file with its cluster's name and id.
+
+Only servers are trusted with information about the cluster, because whoever runs tasks may be root on an agent.
 """
 
 from __future__ import annotations
@@ -21,10 +25,10 @@ from mesosctl.tasks.record import members
 
 
 def apply_cluster_record(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster with its newest record, and with what other control machines have left on the servers.
+    """Return the cluster with its newest record, and with what other control machines have stored on the servers.
 
-    That is users, SSH host keys, addresses and ZooKeeper ids. A new cluster gets an empty record.
-    Raises MesosctlError if the state folder cannot be read.
+    That includes users, SSH host keys, addresses and ZooKeeper ids. A new cluster gets an empty record. Raise
+    MesosctlError if the local state folder cannot be read.
     """
     record = _merge_newest_record(cluster, facts)
     hosts = _add_recorded_host_keys(cluster.hosts, record)
@@ -98,13 +102,18 @@ def list_known_records(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Rec
 
 
 def _merge_newest_record(cluster: Cluster, facts: Mapping[str, Facts]) -> Record:
+    """Merge all known copies of the record, or make an empty one, and add the revocations of earlier releases."""
     known = list_known_records(cluster, facts)
     record = merge_records(known) if known else Record(id=_choose_cluster_id(cluster, facts), name=cluster.name)
     return without_record.with_revocations(record, select_server_facts(cluster, facts))
 
 
 def _choose_cluster_id(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
-    """Return the id for an empty record. It is new, unless the hosts remember that of a lost or unreachable record."""
+    """Return the cluster id for an empty record.
+
+    If the hosts' marks have an id, the record was only lost or is out of reach, and that id is reused. Otherwise the id
+    is new.
+    """
     witnesses = select_server_facts(cluster, facts) or facts.values()
     marks = (host_facts.identity.record for host_facts in witnesses)
     remembered = Counter(mark.id for mark in marks if mark and mark.id and mark.name == cluster.name)

@@ -1,6 +1,11 @@
-"""Plans the revision of the cluster record that a run leaves behind, and the resources that store it on the servers.
+"""Plans the next revision of the cluster record, and the resources that store it on the servers.
 
-The files are not in a host's manifest, so neither a rollback nor an earlier release brings back an older state.
+The *record* lists the cluster's members, certificates and revoked keys. Every server keeps a copy, and the masters also
+keep the cluster's passwords, so that mesosctl can manage the cluster from any machine. A *resource* is a desired state
+of a host, here a shell command that writes or deletes one of these files.
+
+The files are deliberately not in a host's manifest of managed files. So neither a rollback nor an earlier release of
+mesosctl brings back an older version of them.
 """
 
 from __future__ import annotations
@@ -28,9 +33,10 @@ _OVERTAKEN = "another run has changed the cluster since this one began; run it a
 
 
 def plan_next_revision(cluster: Cluster, facts: Mapping[str, Facts], author: Author, *, configures: bool) -> Record:
-    """Return the next revision of a resolved cluster's record, or the present one if nothing changes.
+    """Return the next revision of the cluster's record, or the present one if nothing changes.
 
-    Members and certificates change only in a run that `configures` hosts from the inventory.
+    Members and certificates are updated only if `configures` is true, which means that the run applies the inventory to
+    the hosts. Revoked SSH keys are added in any run.
     """
     record = cluster.record
     assert record
@@ -44,6 +50,7 @@ def plan_next_revision(cluster: Cluster, facts: Mapping[str, Facts], author: Aut
         issued = _list_issued_certificates(cluster.vault, facts, {member.name for member in record.members})
         record = replace(record, issued=tuple(sorted(issued)), revoked=cluster.vault.revoked)
 
+    # No new revision is needed if all copies of the present revision already say the same.
     latest = [copy for copy in recall.list_known_records(cluster, facts) if copy.revision == record.revision]
     essential = _ignore_incidental_changes(record, latest[0]) if latest else record
     is_stored = latest and all(copy == essential for copy in latest)
@@ -53,7 +60,8 @@ def plan_next_revision(cluster: Cluster, facts: Mapping[str, Facts], author: Aut
 def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, configures: bool) -> list[Resource]:
     """Return the resources that bring a host up to this revision, or remove the record from a former server."""
     is_server, present = bool(host.roles & identity.SERVERS), facts.record
-    # ZooKeeper's servers have no use for the operators' password, so they only keep it if there is no master.
+    # ZooKeeper's servers have no use for the operators' password, so they keep the passwords only if there is no
+    # master.
     keeps_passwords = host.has(Role.MASTER) or (is_server and not cluster.with_role(Role.MASTER))
     passwords = vault.for_masters(cluster.vault) if cluster.vault and keeps_passwords else ""
 
@@ -73,9 +81,10 @@ def removed_file(path: str) -> Resource:
 
 
 def _ignore_incidental_changes(record: Record, stored: Record) -> Record:
-    """Return the record without the differences that do not justify a new revision.
+    """Return the record without those differences from `stored` that do not justify a new revision.
 
-    These are an operator's own SSH account, and the first host keys of members that a playbook has recorded.
+    There are two: an operator's own SSH user, and the first SSH host keys of members that an Ansible playbook has
+    recorded without keys.
     """
     without_keys = {member.address for member in stored.members if not member.host_keys}
     as_stored = (
@@ -85,6 +94,7 @@ def _ignore_incidental_changes(record: Record, stored: Record) -> Record:
 
 
 def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts], author: Author) -> Record:
+    """Return the record with the inventory's members, the changes that lead to them, and their addresses."""
     declared = members.plan_members(cluster, record, facts, facts.keys())
     entries = {member.address for member in declared}
     changes = (
@@ -94,7 +104,8 @@ def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts]
     )
     configured = {address for host in cluster.hosts if host.roles for address in (host.entry, host.address)}
 
-    # A deleted member's address was kept only for its departure. The next run would drop it, and so find a change.
+    # The address of a deleted member was kept only for removing that host. If it were recorded, the next run would drop
+    # it, and so would make another revision.
     listed = {host.entry for host in cluster.hosts}
     places = tuple(place for place in cluster.origins.learned.places if place.entry in listed)
 
@@ -112,15 +123,16 @@ def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts]
 def _list_issued_certificates(
     secrets: Vault, facts: Mapping[str, Facts], member_names: Collection[str]
 ) -> Iterator[Issued]:
-    """Yield the certificates that the record lists.
+    """Yield the certificates for the record: those already listed whose CA is still valid, and the new ones.
 
-    Every run prepares a certificate for a member that it has not reached, and cannot install it. Only the first one
-    is listed, or the record would grow with each run.
+    For a member that it has not reached, every run prepares a new certificate that it cannot install. Only the first of
+    these is listed, or the record would grow with each run.
     """
     valid = [authority.fingerprint for authority in secrets.authorities]
     kept = {entry.fingerprint: entry for entry in secrets.issued if entry.authority in valid}
     served = {entry.holder for entry in kept.values() if entry.authority == valid[0]}
     yield from kept.values()
+
     for holder, certified in secrets.hosts.items():
         own, host = fingerprint(certified.identity.certificate), holder.rpartition("@")[2]
         if own not in kept and (host in facts or (host in member_names and holder not in served)):
@@ -128,6 +140,9 @@ def _list_issued_certificates(
 
 
 def _store_file(path: str, line: str, guard: str = "") -> Command:
+    """Return the resource that writes one line to a file atomically. The shell code `guard` runs first, and may
+    abort.
+    """
     digest = hashlib.sha256(f"{line}\n".encode()).hexdigest()
     return Command(
         name=NAMES[path],
@@ -143,7 +158,8 @@ def _delete_file(path: str) -> Command:
 def _guard_against_newer_revision(seen: Record | None, new: Record) -> str:
     """Return shell code that fails if the server already has the `new` revision or a later one.
 
-    Servers outside --limit are locked only while the record is written, so another run may have come in between.
+    `seen` is the copy that the server had when this run began. Servers outside `--limit` are locked only while the
+    record is written, so another run may have stored a revision in the meantime.
     """
     if not seen or seen.id != new.id:
         return ""

@@ -1,7 +1,11 @@
-"""Safety checks: refuse a run that would lose data or cannot work, before any host is changed.
+"""Safety checks, which refuse a run that would lose data or cannot work, before any host is changed.
 
-Whatever applies a stage passes the checks that protect it, so no operation chooses its own. `identity` is not in the
-table, because it comes before everything: nothing is even planned for the hosts of another cluster.
+A run applies *stages*, such as `packages` or `agents`. The table `CHECKS` says which stages each check protects. Every
+operation that applies a stage has to pass the checks of that stage, so no operation chooses its own. A check looks at a
+`SurveyedRun` (the inventory and what the hosts have reported) and yields a *refusal*, a `Problem`, for each objection.
+
+The check in `identity` is not in the table, because it runs before everything else: nothing is even planned for hosts
+that belong to another cluster.
 """
 
 from __future__ import annotations
@@ -42,24 +46,31 @@ from mesosctl.tasks.zookeeper import members
 
 
 def _members(survey: SurveyedRun) -> Iterable[Problem]:
+    """Return the refusals about which servers form the ZooKeeper ensemble. The first rule that objects decides."""
     cluster, facts = survey.cluster, survey.ensembles
     if split := list(zookeeper_split.refusals(cluster, facts)):
-        return split  # the other rule would take the stray server for the ensemble, and advise to join it
+        # The rules below would take the stray server for the ensemble, and advise joining it.
+        return split
     if outvoted := list(zookeeper_members.after_reset(cluster, facts, survey.facts)):
         return outvoted
+
+    # If the run changes the members one at a time, only its first step has to be safe now.
     changes = members.changes(cluster, facts) if survey.changes_members else ()
     return zookeeper_members.refusals(changes[0].after if changes else cluster, facts)
 
 
 def _ownership(survey: SurveyedRun) -> Iterable[Problem]:
+    """Return the refusals about files, directories and ports that belong to other programs."""
     return ownership.refusals(survey.facts, zookeeper.refusals(survey.cluster, survey.facts))
 
 
 def _first_secrets(survey: SurveyedRun) -> Iterable[Problem]:
+    """Refuse to generate a cluster's secrets if the servers were asked whether it has some, and none has answered."""
     return authority.unseen(survey.cluster, survey.all_facts) if survey.facts and survey.servers is not None else ()
 
 
 def _certificates(survey: SurveyedRun) -> Iterable[Problem]:
+    """Refuse a run that needs new certificates, if this machine lacks the CA's key."""
     vault = survey.cluster.vault
     if not vault or vault.signer:
         return ()
@@ -71,6 +82,8 @@ def _remaining_quorum(survey: SurveyedRun) -> Iterable[Problem]:
 
 
 def _of_component(component: Component) -> SafetyCheck:
+    """Return a check that applies a component's own `refusals` to each host of the run that has answered."""
+
     def find(survey: SurveyedRun) -> Iterator[Problem]:
         for host in survey.hosts:
             if host.name in survey.facts:
@@ -112,7 +125,7 @@ CHECKS = (
 
 
 def protecting(touched: Collection[tuple[str, Effect]]) -> list[SafetyCheck]:
-    """Return the checks of a run that has these effects on these components."""
+    """Return the checks that apply to a run. `touched` has a pair (component, effect) for everything that it does."""
     return [check for check in CHECKS if any((name, check.effect) in touched for name in check.protects)]
 
 
@@ -128,9 +141,10 @@ def judge(checks: Iterable[SafetyCheck], survey: SurveyedRun) -> list[Problem]:
 def refusals(
     cluster: Cluster, facts: Mapping[str, Facts], servers: Mapping[str, Facts] | None = None, *, in_steps: bool = False
 ) -> list[Problem]:
-    """Return what would refuse a bootstrap, for commands that only report it. `SurveyedRun` explains the arguments.
+    """Return the refusals that `bootstrap` would meet, for commands that only report them.
 
-    Unlike a run, they may leave out a check by not gathering its facts: `doctor` simulates no installation.
+    The arguments become the fields of a `SurveyedRun`, with `in_steps` as `changes_members`. A check is skipped if the
+    extra facts that it needs were not gathered. For example, `doctor` does not simulate the installation of packages.
     """
     gathered = {extra for extra in Extra if all(map(extra.is_in, facts.values()))}
     hosts = [host for host in cluster.hosts if host.name in facts]

@@ -1,7 +1,9 @@
-"""Refuses changes of agents that would end their tasks or lose persistent volumes.
+"""Refuses changes to Mesos agents that would kill their tasks or lose persistent volumes.
 
-An agent finds its tasks through the checkpoints in its work_dir. An executor finds its agent by address, and keeps
-using the settings that it was started with.
+After a restart, an agent finds its tasks through the checkpoints in its work_dir. An executor finds its agent by
+address, and keeps the settings that it was started with. The checks compare the flags that an agent has now (from
+`facts`, which its host has reported) with the flags that the inventory would give it. Each objection is a `Problem`,
+called a refusal. The operator can override those with `may_be_accepted`.
 """
 
 from __future__ import annotations
@@ -39,13 +41,16 @@ APACHE_CONTAINERS = {
 
 
 class AgentChange(NamedTuple):
-    """The effect of a run on an agent's tasks. Hosts with the same effect are grouped."""
+    """A change that would kill an agent's tasks: the id of its refusal, a description, and the advice.
+
+    Hosts with an equal change are reported together.
+    """
 
     id: str
     what: str
     fix: str = DRAIN
     only_grouped: bool = False
-    """It ends only tasks that share an executor."""
+    """Whether the change kills only the tasks that share an executor, such as those of pods."""
 
 
 REMOVED = AgentChange(
@@ -56,9 +61,11 @@ REMOVED = AgentChange(
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Yield all refusals about agents. An `AgentChange` is refused only if it would really cost tasks or volumes."""
     agents = (host for host in cluster.with_role(Role.AGENT) if host.name in facts)
     yield from merged(problem for host in agents for problem in _identity(cluster, host, facts[host.name]))
     yield from _frameworks(cluster, facts)
+
     for change, names in _hosts_by_change(cluster, facts).items():
         if losses := _losses(change, [facts[name].mesos for name in names]):
             what = ". ".join((change.what, *losses))
@@ -66,10 +73,17 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
+    """Yield a refusal if an agent could not keep its id, its persistent volumes or its running tasks.
+
+    `agent_identity` decides the agent's `Fate` under its new flags. An agent that has neither tasks nor volumes may
+    become a new agent, unless its host is a copy of another host (`SEPARATED`).
+    """
     if facts.mesos.agent is None:
         return
+
     flags, hosts = agent_flags(cluster, host, facts), (host.name,)
     change = agent_identity.reconfiguration(cluster, host, facts, flags)
+
     if change.fate is Fate.SEPARATED:
         fix = (
             "if the addresses in the inventory are mixed up, correct them. If it is a copy, accept this, and it will "
@@ -91,14 +105,17 @@ def _identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
 
 
 def _under_former_name(cluster: Cluster, host: Host, change: Reconfiguration, obstacle: str) -> Problem:
-    """The operator cannot drain it, because the inventory no longer has the agent that the masters know."""
+    """Return the refusal for an agent whose name and address have both changed.
+
+    The usual advice to drain it would not work, because the inventory no longer has the agent that the masters know.
+    """
     line = line_for(cluster, host, change.former_name)
     fix = "keep that name for one run, and it keeps its id and its volumes. No task survives a new address"
     return Problem(IDENTITY, (host.name,), f"{change.reason}, and {obstacle}", f"{fix}. Write: {line}")
 
 
 def _dropped_disks(facts: Facts, flags: Mapping[str, str]) -> list[str]:
-    """The data disks that are in use, and that these flags lack or have with another type."""
+    """Return the data disks that are in use, and that the new `flags` omit or list with another type."""
     assert facts.mesos.agent is not None
     before, now = (offered.amounts(given.get("resources", "")) for given in (facts.mesos.agent.flags, flags))
     gone = {offered.disk_path(name) for name in before.keys() - now.keys()}
@@ -106,6 +123,7 @@ def _dropped_disks(facts: Facts, flags: Mapping[str, str]) -> list[str]:
 
 
 def not_drained(cluster: Cluster, host: Host, change: Reconfiguration) -> Problem:
+    """Return the refusal for an agent that still has tasks, which would not survive the change."""
     if change.former_name:
         return _under_former_name(cluster, host, change, "it was not drained")
     text = f"the agent is not drained, and its tasks would not survive this change: {change.reason}"
@@ -113,7 +131,7 @@ def not_drained(cluster: Cluster, host: Host, change: Reconfiguration) -> Proble
 
 
 def _with_policy(cluster: Cluster, change: Reconfiguration, fix: str) -> str:
-    """The advice, after the `reconfiguration_policy` that would make it unnecessary, if there is one."""
+    """Return the advice `fix`. If another `reconfiguration_policy` could avoid the problem, suggest that first."""
     if change.fate is Fate.RENEWED and cluster.can(Capability.RECONFIGURE_AGENTS):
         return f"remove reconfiguration_policy from the agent's flags, so that it keeps its id; or {fix}"
     if change.may_be_additive:
@@ -122,7 +140,7 @@ def _with_policy(cluster: Cluster, change: Reconfiguration, fix: str) -> str:
 
 
 def _hosts_by_change(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[AgentChange, list[str]]:
-    """What would happen to the agents that have run."""
+    """Return each change that threatens tasks, with the names of its hosts. Agents that have never run are skipped."""
     groups: dict[AgentChange, list[str]] = {}
     for host in cluster.hosts:
         agent = facts[host.name].mesos.agent if host.name in facts else None
@@ -130,14 +148,15 @@ def _hosts_by_change(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[Agent
             continue
         if not host.has(Role.AGENT):
             groups.setdefault(REMOVED, []).append(host.name)
-        elif not agent_identity.copied_from(cluster, host, agent):  # a copy's checkpoints have the original's tasks
+        # Skip a host that is a copy of another: the tasks in its checkpoints belong to the original.
+        elif not agent_identity.copied_from(cluster, host, agent):
             for change in _changes(cluster, host, facts[host.name]):
                 groups.setdefault(change, []).append(host.name)
     return groups
 
 
 def _losses(change: AgentChange, agents: list[MesosFacts]) -> list[str]:
-    """The tasks and the volumes that a change would cost, a sentence for each kind."""
+    """Return one sentence about the tasks and one about the volumes that a change would cost, if there are any."""
     losses = []
     tasks = [task for agent in agents for task in (agent.grouped if change.only_grouped else agent.tasks)]
     if tasks:
@@ -149,6 +168,10 @@ def _losses(change: AgentChange, agents: list[MesosFacts]) -> list[str]:
 
 
 def _changes(cluster: Cluster, host: Host, facts: Facts) -> Iterator[AgentChange]:
+    """Yield the changes to an agent's flags that running tasks would not survive.
+
+    These are a new work_dir, settings by which the agent finds its containers, TLS, and authentication.
+    """
     assert facts.mesos.agent is not None
     before, now = facts.mesos.agent.flags, agent_flags(cluster, host)
     old, new = before.get("work_dir", ""), now["work_dir"]
@@ -159,8 +182,11 @@ def _changes(cluster: Cluster, host: Host, facts: Facts) -> Iterator[AgentChange
             "without its tasks and volumes",
         )
         return
+
     if not agent_identity.reconfiguration(cluster, host, facts, agent_flags(cluster, host, facts)).former_name:
-        yield from _containers(host, facts, now)  # otherwise `_identity` has said it
+        # An agent with a former name is already reported by `_check_identity`.
+        yield from _containers(host, facts, now)
+
     if is_on(before, "LIBPROCESS_SSL_ENABLED") != is_on(now, "LIBPROCESS_SSL_ENABLED") and not is_on(now, DOWNGRADE):
         switched = "on" if is_on(now, "LIBPROCESS_SSL_ENABLED") else "off"
         yield AgentChange(
@@ -168,12 +194,13 @@ def _changes(cluster: Cluster, host: Host, facts: Facts) -> Iterator[AgentChange
             f"TLS would be switched {switched}, but running executors would keep using the old protocol",
             STEP_BY_STEP if _has_steps(cluster) else LATER,
         )
+
     was_asked, is_asked = (is_on(flags, "authenticate_http_readwrite") for flags in (before, now))
-    # An agent with a key gives every executor a token, whether or not it requires one.
+    # An agent that has a `jwt_secret_key` gives every executor a token, whether or not it requires one.
     if _newly(before, now, "authenticate_http_executors") and not before.get("jwt_secret_key"):
         yield AgentChange("agent-authentication", "executors will need a token, and the running ones have none", LATER)
     elif was_asked != is_asked and not is_on(before, DOWNGRADE):
-        # An executor keeps using tokens, or none, as it was started.
+        # A running executor does not start or stop sending a token when its agent's settings change.
         yield AgentChange(
             "agent-authentication",
             "agents would start or stop requiring credentials, but the running executors of pods would keep their "
@@ -184,12 +211,16 @@ def _changes(cluster: Cluster, host: Host, facts: Facts) -> Iterator[AgentChange
 
 
 def _frameworks(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Frameworks without a credential cannot reconnect to masters that require one."""
+    """Yield one refusal if tasks are running and the masters would begin to require credentials from frameworks.
+
+    A framework without a credential could then not reconnect.
+    """
     tasks = [task for host_facts in facts.values() for task in host_facts.mesos.tasks]
     for host in cluster.with_role(Role.MASTER):
         before = facts[host.name].mesos.master if host.name in facts else None
         if not (tasks and before and before.started):
             continue
+
         now = master_flags(cluster, host)
         if any(_newly(before.flags, now, flag) for flag in ("authenticate_frameworks", "authenticate_http_frameworks")):
             yield Problem(
@@ -207,7 +238,10 @@ def _frameworks(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Proble
 
 
 def _has_steps(cluster: Cluster) -> bool:
-    """Whether `mesosctl secure` can do it: Apache's executors do not find out how to reach their agent."""
+    """Return whether `mesosctl secure` could make the change without losing tasks.
+
+    It cannot with Apache Mesos, whose executors do not adapt to a new way of reaching their agent.
+    """
     return bool(cluster.secure) and cluster.can(Capability.SECURE_WHILE_RUNNING)
 
 
@@ -216,10 +250,11 @@ def _newly(before: Mapping[str, str], now: Mapping[str, str], flag: str) -> bool
 
 
 def _containers(host: Host, facts: Facts, now: Mapping[str, str]) -> Iterator[AgentChange]:
-    """Settings without which the agent does not find its containers, or its executors do not find the agent."""
+    """Yield one change that lists the new settings with which the agent and its containers would lose each other."""
     assert facts.mesos.agent is not None
     kind, before = facts.mesos.agent.runtime, facts.mesos.agent.flags
-    # Executors have already lost an agent whose name has moved, and it cannot be drained until it has followed.
+    # If the host no longer has the agent's old address, the executors have already lost the agent. The new address is
+    # then allowed, because the agent cannot even be drained until it uses that.
     has_moved = host.place is not None and before.get("ip") not in facts.network.addresses
 
     changed = []
@@ -230,13 +265,16 @@ def _containers(host: Host, facts: Facts, now: Mapping[str, str]) -> Iterator[Ag
         changed.append("recover: cleanup")
     if before.get("ip") and now.get("ip") and before["ip"] != now["ip"] and not has_moved:
         changed.append(f"address {before['ip']} -> {now['ip']}")
+
     for flag, default in APACHE_CONTAINERS.items() if kind == tarball.APACHE else ():
         old, new = before.get(flag, default), now.get(flag, default)
         if old != new:
             changed.append(f"{flag}: {old} -> {new}")
+
     if changed:
         yield AgentChange("agent-containers", f"the agent would lose its containers: {'; '.join(changed)}")
 
 
 def _names(flags: Mapping[str, str], flag: str) -> set[str]:
+    """Return the names in a comma-separated flag. The default is "mesos", as for `containerizers`."""
     return {name.strip() for name in flags.get(flag, "mesos").split(",") if name.strip()}

@@ -1,4 +1,12 @@
-"""Compares the certificate authority that the hosts trust with the one of this control machine."""
+"""Safety checks that compare the certificate authority (CA) that the hosts trust with the one on this machine.
+
+Several machines may manage a secured cluster. Each has a *vault* with the CA and the cluster's passwords, which may be
+out of date or lack the CA's private key. These checks keep such a machine from installing the wrong secrets. They yield
+`Problem`s, which stop the run unless they are warnings.
+
+A *rotation* replaces the CA and the passwords in steps. Meanwhile the vault has two *generations* of them, and the
+hosts trust both CAs. The first CA in a host's or a vault's list is the one in use.
+"""
 
 from __future__ import annotations
 
@@ -24,13 +32,14 @@ RETIRED_SECRETS = "retired-secrets"
 BEHIND = "it has certificates and passwords from before a rotation, as after a return to a snapshot"
 _NO_KEY = "this machine does not have the key of the cluster's certificate authority"
 URGENT = timedelta(days=14)
-"""The renewal of a certificate that ends sooner than this cannot wait for another control machine."""
+"""If a certificate expires sooner than this, its renewal cannot wait for a machine that has the CA's key."""
 
 Trusted = Mapping[str, Sequence[Authority]]
-"""The authorities that each host trusts."""
+"""The CAs that each host trusts, by host name."""
 
 
 def refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Problem]:
+    """Refuse a run if this machine is out of date, or else if some hosts use a CA that this machine does not know."""
     if refusal := out_of_date(cluster, trusted):
         yield refusal
     elif vault := cluster.vault:
@@ -46,8 +55,10 @@ def refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Problem]:
 
 
 def behind(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:
-    """The hosts that use secrets which a rotation has replaced. None if all servers do: then this machine is the one
-    that differs from the cluster."""
+    """Return the hosts that still use a CA which a rotation has replaced, as after a return to a snapshot.
+
+    The result is empty if no server uses a current CA. Then it is this machine that differs from the cluster.
+    """
     retired = cluster.vault.retired if cluster.vault else ()
     in_use = {name: host.identity.authorities[0] for name, host in facts.items() if host.identity.authorities}
     hosts = tuple(name for name, authority in in_use.items() if authority.fingerprint in retired)
@@ -57,13 +68,19 @@ def behind(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:
 
 
 def out_of_date(cluster: Cluster, trusted: Trusted) -> Problem | None:
-    """What this machine lacks to manage a secured cluster; None if nothing."""
+    """Return a refusal if this machine's inventory or secrets do not match the CAs that the hosts trust, or else
+    None.
+    """
     own = set(authorities(cluster.mesos.tls.ca or "")) if cluster.mesos.tls else set()
     secured = {name: of_host for name, of_host in trusted.items() if of_host}
     if not secured:
         return None
+
     if cluster.vault:
         return _outdated_vault(cluster, cluster.vault, own, secured)
+
+    # The inventory does not have `secure: true`. That is fine if its own `mesos.tls.ca` has all CAs that the hosts
+    # trust.
     if all(own.issuperset(of_host) for of_host in secured.values()):
         return None
     if cluster.mesos.tls:
@@ -82,13 +99,18 @@ def out_of_date(cluster: Cluster, trusted: Trusted) -> Problem | None:
 
 
 def _outdated_vault(cluster: Cluster, vault: Vault, own: set[Authority], trusted: Trusted) -> Problem | None:
-    """The servers decide which authority is the cluster's. Other hosts only do if no server trusts any."""
+    """Return a refusal if this machine's vault is missing, outdated or another cluster's, or else None.
+
+    The servers decide which CA is the cluster's. Other hosts decide only if no server trusts any CA. The vault is
+    current if the deciding hosts trust one of its CAs, and no host that does so is ahead of it in a rotation.
+    """
     of_servers = [trusted[host.name] for host in identity.servers(cluster) if host.name in trusted]
     deciding = of_servers or list(trusted.values())
     is_known = any(own.intersection(of_host) for of_host in deciding)
     related = [of_host for of_host in trusted.values() if own.intersection(of_host)]
+
     if any(_is_current(vault, of_host) for of_host in deciding):
-        # A host that has returned to the middle of a finished rotation is behind this machine, not ahead of it.
+        # Ignore a host that was restored to the middle of a finished rotation. It is behind this machine, not ahead.
         related = [of_host for of_host in related if not any(known.fingerprint in vault.retired for known in of_host)]
     if is_known and all(_is_current(vault, of_host) for of_host in related):
         return None
@@ -113,7 +135,9 @@ def _outdated_vault(cluster: Cluster, vault: Vault, own: set[Authority], trusted
 
 
 def unseen(cluster: Cluster, reached: Collection[str]) -> Iterator[Problem]:
-    """Refuses to make the secrets of a cluster whose servers may have some."""
+    """Refuse to generate secrets if this machine has none and has reached no server, since the cluster may have
+    some.
+    """
     servers = [host.name for host in identity.servers(cluster)]
     if cluster.vault and servers and not has_secrets(cluster) and not any(name in reached for name in servers):
         yield Problem(
@@ -126,13 +150,13 @@ def unseen(cluster: Cluster, reached: Collection[str]) -> Iterator[Problem]:
 
 
 def without_key(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
-    """Refuses a run that would have to issue certificates for these hosts, and cannot."""
+    """Refuse a run if some of these hosts urgently need a new certificate, and this machine lacks the CA's key."""
     if urgent := _beyond_this_machine(cluster, hosts, URGENT):
         yield Problem(AUTHORITY_KEY, urgent, f"needs a new certificate, and {_NO_KEY}", OBTAIN_KEY)
 
 
 def postponed(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
-    """Warns of an unfinished rotation, and of the renewals that have to wait for another control machine."""
+    """Yield warnings about an unfinished rotation, and about renewals that need a machine with the CA's key."""
     yield from (replace(problem, severity=Severity.WARNING) for problem in rotation_without_key(cluster))
     if cluster.vault and cluster.vault.rotating and cluster.vault.newest.authority.key:
         what, fix = "a rotation is unfinished", "to finish it, run: mesosctl secure --rotate"
@@ -144,17 +168,24 @@ def postponed(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
 
 
 def _beyond_this_machine(cluster: Cluster, hosts: Collection[str], margin: timedelta) -> tuple[str, ...]:
-    """The hosts that lack a certificate for so much longer, if this machine cannot issue any."""
+    """Return those of `hosts` that lack a certificate which is valid for at least `margin` from now.
+
+    The result is empty if this machine has the CA's key, and so can issue new ones.
+    """
     vault, until = cluster.vault, datetime.now(UTC) + margin
     if not vault or vault.signer:
         return ()
+
     needs = (need for need in needed(cluster, cluster.settings(Ingress).domains) if need.is_installed)
     unmet = (need.host.name for need in needs if not need.is_met_by(vault.hosts.get(need.holder), until))
     return tuple(name for name in dict.fromkeys(unmet) if name in hosts)
 
 
 def rotation_without_key(cluster: Cluster) -> Iterator[Problem]:
-    """Any machine can begin a rotation, but only one with the key of the new authority can continue it."""
+    """Yield a refusal if a rotation is in progress and this machine lacks the key of the new CA.
+
+    Any machine can begin a rotation, but only one with that key can continue it.
+    """
     vault = cluster.vault
     if vault and len(vault.generations) > 1 and not vault.newest.authority.key:
         what = "another control machine has begun a rotation, and has the key of the new certificate authority"
@@ -162,17 +193,25 @@ def rotation_without_key(cluster: Cluster) -> Iterator[Problem]:
 
 
 def has_secrets(cluster: Cluster) -> bool:
-    """Whether the cluster's secrets are stored. Otherwise they were made when the inventory was read."""
+    """Return whether this machine has stored secrets. If not, `cluster.vault` was generated on reading the
+    inventory.
+    """
     return ClusterState(cluster.state_dir).secrets.exists()
 
 
 def _is_current(vault: Vault, trusted: Sequence[Authority]) -> bool:
-    """Whether a host is at the vault's step of a rotation, or at a neighbouring one from which the vault leads on."""
+    """Return whether a host that trusts these CAs is at the vault's step of a rotation, or at one that it can
+    continue.
+    """
     ours, theirs = set(vault.authorities), set(trusted)
     if vault.authorities[0] not in theirs:
         return False
+
+    # At the start of a rotation the old CA is still in use, and the host may not know the new one yet.
     if vault.generations[0] is not vault.newest:
         return theirs <= ours
+
+    # At the end of a rotation the vault has only the new CA, and the host may still trust the old one too.
     return theirs == ours or (len(ours) == 1 and vault.rotating)
 
 

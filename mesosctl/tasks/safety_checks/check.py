@@ -1,4 +1,8 @@
-"""What a safety check declares, and what it gets to see."""
+"""The types with which safety checks are declared. The table of all checks is in this package's `__init__.py`.
+
+A safety check examines a planned run before any host is changed, and yields a `Problem` for each reason to refuse it.
+`SurveyedRun` is its input. *Facts* are what a host has reported about itself over SSH.
+"""
 
 from __future__ import annotations
 
@@ -21,11 +25,13 @@ class SurveyedRun:
     hosts: Sequence[Host]
     """The hosts that the run writes to."""
     facts: Mapping[str, Facts]
-    """Of those hosts, with the extras that the checks need."""
+    """The facts of `hosts`, including the optional extras that the checks need."""
     servers: Mapping[str, Facts] | None = None
-    """Of the cluster's other servers; None if they were not asked."""
+    """The facts of the servers (ZooKeeper, masters, Marathon) that are not in `hosts`. None if they were not asked."""
     changes_members: bool = False
-    """The run changes ZooKeeper's members one at a time, so only the first of these changes counts."""
+    """Whether the run changes ZooKeeper's members one at a time. The checks then judge only the first of these
+    changes.
+    """
 
     @property
     def all_facts(self) -> Mapping[str, Facts]:
@@ -33,7 +39,10 @@ class SurveyedRun:
 
     @property
     def ensembles(self) -> Mapping[str, Facts]:
-        """The facts of the hosts and of the other members of their ensembles, whose data they may take over."""
+        """The facts of `hosts`, and of the other ZooKeeper servers or masters if `hosts` includes any.
+
+        Those other servers matter because the hosts may take over their data.
+        """
         roles = {role for role in (Role.ZOOKEEPER, Role.MASTER) if any(host.has(role) for host in self.hosts)}
         others = {name: facts for name, facts in (self.servers or {}).items() if self.cluster.host(name).roles & roles}
         return {**others, **self.facts}
@@ -45,7 +54,10 @@ Rule = Callable[[Cluster, Mapping[str, Facts]], Iterable[Problem]]
 
 @frozen()
 class SafetyCheck:
-    """A reason to refuse any run that has the `effect` on one of the components that it `protects`."""
+    """A check that every run must pass if it has the `effect` on one of the components in `protects`.
+
+    `find` yields the refusals. `needs` lists the optional facts that must be gathered for it.
+    """
 
     name: str
     find: Finder
@@ -55,15 +67,19 @@ class SafetyCheck:
 
 
 def stages(*names: str) -> frozenset[str]:
-    """Return the components of these stages. Some commands and all Ansible roles apply only a part of a stage."""
+    """Return the components of these stages, for `SafetyCheck.protects`.
+
+    Checks protect components and not whole stages, because some commands and all Ansible roles apply only a part of a
+    stage.
+    """
     return frozenset(component for name in names for component in tasks.stage(name).components)
 
 
 def of_hosts(rule: Rule) -> Finder:
-    """Apply a rule to the hosts that the run writes to."""
+    """Return a finder that gives `rule` the facts of the hosts that the run writes to."""
     return lambda survey: rule(survey.cluster, survey.facts)
 
 
 def of_ensembles(rule: Rule) -> Finder:
-    """Apply a rule to those hosts, and to the other members of their ensembles."""
+    """Return a finder that gives `rule` the facts in `SurveyedRun.ensembles`."""
     return lambda survey: rule(survey.cluster, survey.ensembles)

@@ -1,8 +1,11 @@
-"""The places that a run takes on a host: the units, configuration files, directories and ports of its services.
+"""Lists what a run would claim on a host: the units, configuration files, directories and ports of its services.
 
-They follow from the run's resources, so a new component is covered without a line here. A service is ours if the run
-writes its unit, and a file is its configuration if a change restarts it. Files that are shared by design, such as
-/etc/hosts or the settings of Docker, restart none of our services.
+The safety check `ownership` uses these claims to refuse a host on which one of them belongs to another program.
+
+The claims are derived from the run's resources (the desired state of the host), so a new component needs no code here.
+A service is mesosctl's if the run writes its unit, and a file is that service's configuration if changing it restarts
+the service. Files that are shared by design, such as /etc/hosts or Docker's settings, restart none of these services,
+and so are not claimed.
 """
 
 from __future__ import annotations
@@ -24,38 +27,43 @@ UNIT_FOLDERS = (
     "/usr/lib/systemd/system",
 )
 _FIRST_STAGE = "configure"
-"""The stages before it bring software and settings of the whole host."""
+"""The first stage that makes claims. The earlier stages install software and change settings of the whole host."""
 
 
 @frozen(kw_only=True)
 class Claims:
-    """The places that a run takes on one host."""
+    """The units, files, directories and ports that a run would use on one host."""
 
     units: Mapping[str, str]
     """The path of each service's unit or init script."""
     files: tuple[File, ...]
-    """Units and configuration. Each notifies only our services."""
+    """The unit and configuration files. The `notify` of each is reduced to mesosctl's own services."""
     directories: tuple[Directory, ...]
-    """One for each path, with the entries of all services that write there."""
+    """One directory for each path. If several services write there, it has the `entries` of all of them."""
     ports: tuple[Port, ...]
 
 
 def of(cluster: Cluster, host: Host, facts: Facts) -> Claims:
-    """The places that `bootstrap` takes on a host."""
+    """Return what `bootstrap` would claim on a host."""
     stages = STAGES[[stage.name for stage in STAGES].index(_FIRST_STAGE) :]
     resources = [resource for stage in stages for resource in resources_of(stage, cluster, host, facts)]
     return in_resources(resources, ports.listening(cluster, host))
 
 
 def in_resources(resources: list[Resource], listening: Iterable[Port]) -> Claims:
+    """Return the claims that follow from these resources. `listening` has the ports of the host's programs."""
     files = {resource.path: resource for resource in resources if isinstance(resource, File)}
     services = [resource.name for resource in resources if isinstance(resource, Service)]
     units = {service: path for service in services for path in unit_paths(service) if path in files}
+
+    # Merge the directories that have the same path.
     directories: dict[str, Directory] = {}
     for resource in resources:
         if isinstance(resource, Directory) and resource.service:
             first = directories.get(resource.path, resource)
             directories[resource.path] = replace(first, entries=tuple(dict.fromkeys(first.entries + resource.entries)))
+
+    # For each file, those of our services that restart when it changes.
     readers = {path: tuple(name for name in file.notify if name in units) for path, file in files.items()}
     return Claims(
         units=units,
@@ -66,5 +74,5 @@ def in_resources(resources: list[Resource], listening: Iterable[Port]) -> Claims
 
 
 def unit_paths(service: str) -> tuple[str, ...]:
-    """All places where a service of that name can be defined. Our definition hides the others."""
+    """Return all paths at which a service with this name can be defined. mesosctl's unit would hide the others."""
     return (*(f"{folder}/{service}.service" for folder in UNIT_FOLDERS), f"/etc/init.d/{service}")

@@ -1,7 +1,7 @@
-"""Refuses data disks that are not what the inventory says, or that hold somebody else's files.
+"""Refuses an agent's data disks if they are not as the inventory declares, or hold somebody else's files.
 
-A PATH disk is a directory like any other, and `ownership` judges it. A MOUNT disk cannot be shared: a task gets all of
-it, and all of it is deleted with the volume.
+Mesos has two types of data disks. A PATH disk is an ordinary directory, whose content the safety check `ownership`
+examines. A MOUNT disk cannot be shared: a task gets the whole file system, and all of it is deleted with the volume.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from mesosctl.support.text import quoted_if_unprintable, some
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Yield a refusal for each unusable data disk. `facts` is what each host has reported, by host name."""
     for host in cluster.with_role(Role.AGENT):
         present = facts[host.name].disks if host.name in facts else {}
         for disk in cluster.agent(host).disks:
@@ -24,6 +25,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _of_disk(host: str, disk: Disk, present: DiskFacts) -> Iterator[Problem]:
+    """Yield a refusal if a disk is not mounted, has files that the agent did not write, or is smaller than declared."""
     if disk.type is DiskType.MOUNT and not present.is_mounted:
         yield Problem(
             "disk-not-mounted",

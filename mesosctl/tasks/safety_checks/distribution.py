@@ -1,7 +1,8 @@
-"""Refuses to replace a runtime that has run by another one.
+"""Refuses to switch a running cluster between Apache Mesos and the bundled runtime.
 
-The bundled runtime and Apache Mesos have the same APIs, but neither can read the registry, the agents' checkpoints or
-Marathon's state of the other. Another release of the same runtime is an upgrade.
+The bundled runtime is mesosctl's own implementation of Mesos and Marathon. It has the same APIs as Apache's, but
+neither can read the other's registry, agent checkpoints or Marathon state. Changing to another release of the same
+runtime is an upgrade, and is not refused here.
 """
 
 from __future__ import annotations
@@ -18,6 +19,12 @@ from mesosctl.tasks.safety_checks import runtime
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Yield a refusal if the inventory would change the runtime of a master, agent or Marathon that has already run.
+
+    Hosts whose Mesos would change in the same way share one refusal. The refusals of `clusterd`, for the packages of
+    that fork of Mesos, are included. `facts` is what each host has reported, by host name.
+    """
+    # Host names by (present runtime, declared runtime).
     changed: dict[tuple[str, str], list[str]] = {}
     for host in cluster.hosts:
         host_facts = facts.get(host.name)
@@ -25,6 +32,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
             continue
         if runs_mesos(host):
             yield from clusterd.refusals(cluster, host, host_facts)
+
         for program, configured in (("mesos-master", host_facts.mesos.master), ("mesos-agent", host_facts.mesos.agent)):
             if configured and configured.started and configured.runtime:
                 now = runtime.declared(cluster, host_facts, program, configured.runtime)
@@ -43,6 +51,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 "the bundled Marathon would replace Apache's, whose apps it cannot read",
                 "set marathon.home to the folder of Apache's Marathon",
             )
+
     for (before, now), names in changed.items():
         into = runtime.NAMES.get(now, f"nothing, since there is no Mesos in {cluster.mesos.prefix}")
         yield Problem(

@@ -1,4 +1,8 @@
-"""Refuses changes that would harm a Docker engine, and hosts that cannot get one."""
+"""Refuses to set up an agent's host if that would harm its Docker engine, or if no engine can be installed there.
+
+The inventory's `docker.source` says where the engine comes from: `docker` is Docker's own repository, `os` is the
+operating system's, and with `none` mesosctl installs no engine.
+"""
 
 from __future__ import annotations
 
@@ -13,11 +17,17 @@ from mesosctl.tasks.docker import repository as docker_repository
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Yield the refusals for all agents. `facts` is what each host has reported, by host name.
+
+    They cover the settings for registries, installed software that cannot serve as an engine, and a package source that
+    does not work on the host's system.
+    """
     for host in cluster.with_role(Role.AGENT):
         host_facts = facts.get(host.name)
         if not host_facts:
             continue
         yield from registries.refusals(cluster, host.name, host_facts)
+
         source = docker_repository.origin(cluster, host_facts)
         if source != "none" and (reason := _unfit(host_facts.docker_engine)):
             yield Problem(
@@ -27,6 +37,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 "remove it, and bootstrap installs an engine; or set docker.source to none and remove docker from "
                 "mesos.agent.containerizers",
             )
+
         sources = docker_repository.existing(cluster, host_facts)
         if source == "docker" and sources and cluster.docker.channel not in {item.component for item in sources}:
             yield Problem(
@@ -35,6 +46,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 f"{sources[0].file} has Docker's repository without its channel {cluster.docker.channel}",
                 "add the channel to that file: apt accepts no second file with another key",
             )
+
         if source == "os" and not docker_repository.own_package(host_facts):
             yield Problem(
                 "docker-package",
@@ -59,7 +71,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _unfit(engine: DockerFacts) -> str:
-    """Why an agent cannot run containers with its present software, "" if it can."""
+    """Return why an agent cannot run containers with the Docker that is installed, or "" if nothing is in the way."""
     if engine.podman:
         return "podman-docker replaces the docker command, and conflicts with a Docker engine"
     if engine.package == "snap":

@@ -1,4 +1,8 @@
-"""Refuses a change of the edition of the defaults that nobody may have meant, or that a rollback could not undo."""
+"""Refuses a change of the inventory's `defaults` that is probably unintended, or that a rollback could not undo.
+
+The key `defaults` selects an *edition*, a numbered set of default values for the other keys. The cluster remembers its
+edition. Going back to an older one usually means that the inventory is an outdated checkout.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +15,7 @@ from mesosctl.tasks.record import edition
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Refuse an older edition than the cluster has, and a newer one while the last upgrade can still be rolled back."""
     recorded = edition.read_recorded(cluster, facts)
     if edition.choose_for_record(cluster) < recorded and not all(map(edition.is_blank, facts.values())):
         yield _older(cluster, recorded)
@@ -26,7 +31,10 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def with_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
-    """For hosts that are due for another version, and would keep the present one for a rollback."""
+    """Return a refusal if the inventory raises the edition. The caller has found that the hosts also need an upgrade.
+
+    The upgrade would keep the present version for a rollback, and that rollback could not undo the new edition.
+    """
     if not edition.is_raised(cluster, facts):
         return []
     what = f"the hosts need an upgrade, and its rollback could not undo edition {cluster.defaults} of the defaults"
@@ -35,6 +43,7 @@ def with_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
 
 
 def _older(cluster: Cluster, recorded: int) -> Problem:
+    """Return the refusal for an inventory whose edition is older than the cluster's, `recorded`."""
     has_edition = f"the cluster has edition {recorded} of the defaults"
     if cluster.origins.omits_edition:
         return Problem("edition-older", (), f"{has_edition}, which this mesosctl does not know", "use a later mesosctl")

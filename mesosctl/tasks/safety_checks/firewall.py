@@ -1,4 +1,7 @@
-"""Refuses a new host if the servers whose firewalls have to let it in are not part of the run."""
+"""Refuses to add a host with `--limit` if servers outside the limit would have to open their firewalls for it.
+
+The run does not change those servers, so the new host could not connect to them.
+"""
 
 from __future__ import annotations
 
@@ -11,9 +14,15 @@ from mesosctl.tasks.safety_checks.check import SurveyedRun
 
 
 def refusals(survey: SurveyedRun) -> Iterator[Problem]:
+    """Yield one refusal that lists the servers outside the run whose firewalls would block a new host.
+
+    A host is new if it runs none of the cluster's services yet. Only firewalls to which mesosctl has already added
+    rules are considered.
+    """
     cluster, outside = survey.cluster, survey.servers
     if not (outside and rules.is_managed(cluster)):
         return
+
     new = [host for host in survey.hosts if host.name in survey.facts and not survey.facts[host.name].enabled]
     closed = [
         server.name
@@ -22,6 +31,7 @@ def refusals(survey: SurveyedRun) -> Iterator[Problem]:
         and outside[server.name].firewall.added
         and any(rules.missing_for(host, cluster, server, outside[server.name]) for host in new)
     ]
+
     if closed:
         names = [host.name for host in new]
         text = f"the firewall of {', '.join(closed)} does not admit {', '.join(names)} yet"
