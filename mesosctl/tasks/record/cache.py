@@ -79,8 +79,8 @@ def adopt_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster
     points to the state folder for the recorded name. Once the record is stored there, loading the inventory finds that
     name by itself.
     """
-    found = recall.list_server_records(cluster, facts) if cluster.origins.is_unnamed else []
-    record = merge_records(found) if found else None
+    server_records = recall.list_server_records(cluster, facts) if cluster.origins.is_unnamed else []
+    record = merge_records(server_records) if server_records else None
     if not record or record.name == cluster.name or record.routes != folders.server_routes(cluster):
         return None
     # The name becomes part of a path.

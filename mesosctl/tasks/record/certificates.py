@@ -53,12 +53,12 @@ def merge_current_vault(cluster: Cluster, own: Vault | None, facts: Mapping[str,
     `own` is this machine's vault, which contributes the CA's private key. Nothing is issued or revoked.
     """
     current = own
-    for of_master in _read_masters_vaults(cluster, facts):
+    for master_vault in _read_masters_vaults(cluster, facts):
         if not current:
-            current = of_master
+            current = master_vault
         # An unrelated vault may belong to another cluster. It is ignored here, and a safety check refuses the run.
-        elif vault_merge.are_related(current, of_master):
-            current = vault_merge.merged(current, of_master, may_replace=True)
+        elif vault_merge.are_related(current, master_vault):
+            current = vault_merge.merged(current, master_vault, may_replace=True)
 
     if not (current and cluster.record):
         return current
@@ -94,14 +94,14 @@ def _read_masters_vaults(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
     """Yield each master's copy of the passwords, unless it is damaged or out of date."""
     for server in recall.select_server_facts(cluster, facts):
         try:
-            of_master = vault.parse(server.record.passwords.encode())
+            master_vault = vault.parse(server.record.passwords.encode())
         except ValueError:
             continue
 
         # An earlier release rotates the secrets without updating this copy. The master then trusts only other CAs.
         trusted = set(server.identity.authorities)
-        if not trusted or trusted & set(of_master.authorities):
-            yield of_master
+        if not trusted or trusted & set(master_vault.authorities):
+            yield master_vault
 
 
 def _no_host_trusts_a_ca(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:

@@ -33,16 +33,16 @@ def other_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
     record. Without one, its list of servers is used, and last the hosts that it has certificates for.
     """
     state = ClusterState(cluster.state_dir)
-    own = {*folders.server_routes(cluster), *cluster.lost_hosts}
+    own_routes = {*folders.server_routes(cluster), *cluster.lost_hosts}
     if cached := read_cached(state):
-        return set() if cached.id in _ids(cluster, facts) or cached.routes & own else cached.routes
+        return set() if cached.id in _ids(cluster, facts) or cached.routes & own_routes else cached.routes
 
     if any(identity.own_addresses(host) for host in facts.values()):
         # The folder is older than cluster records and cannot be judged, because all servers may have changed since.
         return set()
 
-    if named := set(lines_of(state.members)):
-        return set() if named & own else named
+    if listed_servers := set(lines_of(state.members)):
+        return set() if listed_servers & own_routes else listed_servers
     certified = without_record.certified_servers(state) if cluster.vault else set()
     return set() if certified & {alias for host in cluster.hosts for alias in host.aliases} else certified
 
@@ -86,9 +86,9 @@ def move(cluster: Cluster, facts: Mapping[str, Facts]) -> Path:
     """
     servers = "".join(f"{server}\n" for server in sorted(folders.server_routes(cluster)))
     with state_folder(namesakes(cluster.name)[0]):
-        if own := folder_with_id(cluster.name, _ids(cluster, facts)):
-            write_private(own.members, servers)
-            return own.folder
+        if existing := folder_with_id(cluster.name, _ids(cluster, facts)):
+            write_private(existing.members, servers)
+            return existing.folder
 
         target = next(state.folder for state in folders.further(cluster.name) if not state.folder.exists())
         # Build the folder elsewhere and rename it, so that it appears complete or not at all.

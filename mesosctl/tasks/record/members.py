@@ -32,7 +32,7 @@ def plan_members(
     known = {*record.roles, *find_new_entries(cluster, facts).values()}
     # The record has never been stored, so the cluster may already have hosts that only its configuration mentions.
     if not record.revision:
-        known.update(address for of_host in facts.values() for address in configured_peers(of_host))
+        known.update(address for host_facts in facts.values() for address in configured_peers(host_facts))
 
     def build_member(host: Host) -> Member:
         proved = host.host_keys if host.name in facts else ()
@@ -60,10 +60,10 @@ def build_host(cluster: Cluster, member: Member) -> Host:
 
     The SSH credentials are borrowed from a host in the inventory.
     """
-    way = member.settings.get("ssh", {})
+    recorded_ssh = member.settings.get("ssh", {})
     peer = find_host_with_same_login(cluster, member)
-    ssh = peer.ssh if peer else replace(cluster.hosts[0].ssh, user=way.get("user", cluster.hosts[0].ssh.user))
-    port = int(way.get("port", Ssh().port))
+    ssh = peer.ssh if peer else replace(cluster.hosts[0].ssh, user=recorded_ssh.get("user", cluster.hosts[0].ssh.user))
+    port = int(recorded_ssh.get("port", Ssh().port))
     place = _map_known_addresses(cluster).get(member.address)
 
     return Host(
@@ -71,7 +71,7 @@ def build_host(cluster: Cluster, member: Member) -> Host:
         address=place.address if place else member.address,
         place=place,
         roles=frozenset(role for role in Role if role in member.roles),
-        ssh=replace(ssh, port=port, address=way.get("address"), jump=way.get("jump")),
+        ssh=replace(ssh, port=port, address=recorded_ssh.get("address"), jump=recorded_ssh.get("jump")),
         host_keys=member.host_keys,
         work_dir=member.settings.get("work_dir"),
     )
@@ -84,8 +84,8 @@ def find_host_with_same_login(cluster: Cluster, member: Member) -> Host | None:
     same user as the member shows which user the present operator logs in as.
     """
     recorded = cluster.record.members if cluster.record else ()
-    alike = {other.address for other in recorded if other.user == member.user}
-    peers = [host for host in cluster.hosts if host.entry in alike]
+    same_user_entries = {other.address for other in recorded if other.user == member.user}
+    peers = [host for host in cluster.hosts if host.entry in same_user_entries]
     with_that_user = [host for host in peers or cluster.hosts if host.ssh.user == member.user]
     return next(iter(with_that_user or peers), None)
 
@@ -202,8 +202,8 @@ def _map_known_addresses(cluster: Cluster) -> dict[str, ClusterAddress]:
 
 def _list_lost_entries(cluster: Cluster) -> set[str]:
     """Return the addresses in the inventory's `lost_hosts`, and the entries of the hosts that had those addresses."""
-    behind = (entry for entry, place in _map_known_addresses(cluster).items() if place.ip in cluster.lost_hosts)
-    return {*cluster.lost_hosts, *behind}
+    entries = (entry for entry, place in _map_known_addresses(cluster).items() if place.ip in cluster.lost_hosts)
+    return {*cluster.lost_hosts, *entries}
 
 
 def _list_recorded_roles(host: Host) -> tuple[str, ...]:
@@ -213,12 +213,12 @@ def _list_recorded_roles(host: Host) -> tuple[str, ...]:
 
 def _export_settings(host: Host) -> dict[str, Any]:
     """Return a host's settings as an inventory writes them, without the operator's own keys and passwords."""
-    usual = Ssh()
+    defaults = Ssh()
     ssh = {key: getattr(host.ssh, key) for key in ("address", "user", "port", "jump")}
 
     settings = {
         "address": host.address if host.place and host.place.kind is AddressKind.GIVEN else "",
-        "ssh": {key: str(value) for key, value in ssh.items() if value != getattr(usual, key)},
+        "ssh": {key: str(value) for key, value in ssh.items() if value != getattr(defaults, key)},
         "zookeeper_id": str(host.zookeeper_id or ""),
         "attributes": dict(host.attributes),
         "resources": dict(host.resources),

@@ -128,15 +128,16 @@ def _list_issued_certificates(
     For a member that it has not reached, every run prepares a new certificate that it cannot install. Only the first of
     these is listed, or the record would grow with each run.
     """
-    valid = [authority.fingerprint for authority in secrets.authorities]
-    kept = {entry.fingerprint: entry for entry in secrets.issued if entry.authority in valid}
-    served = {entry.holder for entry in kept.values() if entry.authority == valid[0]}
+    ca_fingerprints = [authority.fingerprint for authority in secrets.authorities]
+    kept = {entry.fingerprint: entry for entry in secrets.issued if entry.authority in ca_fingerprints}
+    holders_with_current_ca = {entry.holder for entry in kept.values() if entry.authority == ca_fingerprints[0]}
     yield from kept.values()
 
     for holder, certified in secrets.hosts.items():
-        own, host = fingerprint(certified.identity.certificate), holder.rpartition("@")[2]
-        if own not in kept and (host in facts or (host in member_names and holder not in served)):
-            yield Issued(holder, own, valid[0])
+        certificate_fingerprint, host = fingerprint(certified.identity.certificate), holder.rpartition("@")[2]
+        is_first_for_member = host in member_names and holder not in holders_with_current_ca
+        if certificate_fingerprint not in kept and (host in facts or is_first_for_member):
+            yield Issued(holder, certificate_fingerprint, ca_fingerprints[0])
 
 
 def _store_file(path: str, line: str, guard: str = "") -> Command:

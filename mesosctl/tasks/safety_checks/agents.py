@@ -117,7 +117,7 @@ def _under_former_name(cluster: Cluster, host: Host, change: Reconfiguration, ob
 def _dropped_disks(facts: Facts, flags: Mapping[str, str]) -> list[str]:
     """Return the data disks that are in use, and that the new `flags` omit or list with another type."""
     assert facts.mesos.agent is not None
-    before, now = (offered.amounts(given.get("resources", "")) for given in (facts.mesos.agent.flags, flags))
+    before, now = (offered.amounts(version.get("resources", "")) for version in (facts.mesos.agent.flags, flags))
     gone = {offered.disk_path(name) for name in before.keys() - now.keys()}
     return [disk for disk in agent_identity.reserved_disks(facts) if disk in gone]
 
@@ -195,11 +195,11 @@ def _changes(cluster: Cluster, host: Host, facts: Facts) -> Iterator[AgentChange
             STEP_BY_STEP if _has_steps(cluster) else LATER,
         )
 
-    was_asked, is_asked = (is_on(flags, "authenticate_http_readwrite") for flags in (before, now))
+    required_login, requires_login = (is_on(flags, "authenticate_http_readwrite") for flags in (before, now))
     # An agent that has a `jwt_secret_key` gives every executor a token, whether or not it requires one.
     if _newly(before, now, "authenticate_http_executors") and not before.get("jwt_secret_key"):
         yield AgentChange("agent-authentication", "executors will need a token, and the running ones have none", LATER)
-    elif was_asked != is_asked and not is_on(before, DOWNGRADE):
+    elif required_login != requires_login and not is_on(before, DOWNGRADE):
         # A running executor does not start or stop sending a token when its agent's settings change.
         yield AgentChange(
             "agent-authentication",
@@ -252,21 +252,23 @@ def _newly(before: Mapping[str, str], now: Mapping[str, str], flag: str) -> bool
 def _containers(host: Host, facts: Facts, now: Mapping[str, str]) -> Iterator[AgentChange]:
     """Yield one change that lists the new settings with which the agent and its containers would lose each other."""
     assert facts.mesos.agent is not None
-    kind, before = facts.mesos.agent.runtime, facts.mesos.agent.flags
+    runtime, before = facts.mesos.agent.runtime, facts.mesos.agent.flags
     # If the host no longer has the agent's old address, the executors have already lost the agent. The new address is
     # then allowed, because the agent cannot even be drained until it uses that.
     has_moved = host.place is not None and before.get("ip") not in facts.network.addresses
 
     changed = []
-    gone = _names(before, "containerizers") - _names(now, "containerizers")
-    if gone:
-        changed.append(f"no containerizer {', '.join(sorted(gone))}")
+    removed_containerizers = _names(before, "containerizers") - _names(now, "containerizers")
+    if removed_containerizers:
+        changed.append(f"no containerizer {', '.join(sorted(removed_containerizers))}")
     if now.get("recover") == "cleanup" and before.get("recover") != "cleanup":
         changed.append("recover: cleanup")
-    if before.get("ip") and now.get("ip") and before["ip"] != now["ip"] and not has_moved:
+
+    changes_address = before.get("ip") and now.get("ip") and before["ip"] != now["ip"]
+    if changes_address and not has_moved:
         changed.append(f"address {before['ip']} -> {now['ip']}")
 
-    for flag, default in APACHE_CONTAINERS.items() if kind == tarball.APACHE else ():
+    for flag, default in APACHE_CONTAINERS.items() if runtime == tarball.APACHE else ():
         old, new = before.get(flag, default), now.get(flag, default)
         if old != new:
             changed.append(f"{flag}: {old} -> {new}")

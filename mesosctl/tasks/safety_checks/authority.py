@@ -44,10 +44,12 @@ def refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Problem]:
         yield refusal
     elif vault := cluster.vault:
         known = {*(authority.fingerprint for authority in vault.authorities), *vault.retired}
-        if strangers := [name for name, of_host in trusted.items() if of_host and of_host[0].fingerprint not in known]:
+        if foreign_hosts := [
+            name for name, host_cas in trusted.items() if host_cas and host_cas[0].fingerprint not in known
+        ]:
             yield Problem(
                 HOST_AUTHORITY,
-                tuple(strangers),
+                tuple(foreign_hosts),
                 "trusts a different certificate authority from the cluster's servers and this machine",
                 "check its address. If it is a host of this cluster, bootstrap can give it the right certificates",
                 may_be_accepted=True,
@@ -71,17 +73,17 @@ def out_of_date(cluster: Cluster, trusted: Trusted) -> Problem | None:
     """Return a refusal if this machine's inventory or secrets do not match the CAs that the hosts trust, or else
     None.
     """
-    own = set(authorities(cluster.mesos.tls.ca or "")) if cluster.mesos.tls else set()
-    secured = {name: of_host for name, of_host in trusted.items() if of_host}
+    own_cas = set(authorities(cluster.mesos.tls.ca or "")) if cluster.mesos.tls else set()
+    secured = {name: host_cas for name, host_cas in trusted.items() if host_cas}
     if not secured:
         return None
 
     if cluster.vault:
-        return _outdated_vault(cluster, cluster.vault, own, secured)
+        return _outdated_vault(cluster, cluster.vault, own_cas, secured)
 
     # The inventory does not have `secure: true`. That is fine if its own `mesos.tls.ca` has all CAs that the hosts
     # trust.
-    if all(own.issuperset(of_host) for of_host in secured.values()):
+    if all(own_cas.issuperset(host_cas) for host_cas in secured.values()):
         return None
     if cluster.mesos.tls:
         return Problem(
@@ -98,21 +100,23 @@ def out_of_date(cluster: Cluster, trusted: Trusted) -> Problem | None:
     return Problem(CLUSTER_SECURED, (), what, _newer_inventory(cluster), may_be_accepted=True)
 
 
-def _outdated_vault(cluster: Cluster, vault: Vault, own: set[Authority], trusted: Trusted) -> Problem | None:
+def _outdated_vault(cluster: Cluster, vault: Vault, own_cas: set[Authority], trusted: Trusted) -> Problem | None:
     """Return a refusal if this machine's vault is missing, outdated or another cluster's, or else None.
 
     The servers decide which CA is the cluster's. Other hosts decide only if no server trusts any CA. The vault is
     current if the deciding hosts trust one of its CAs, and no host that does so is ahead of it in a rotation.
     """
-    of_servers = [trusted[host.name] for host in identity.servers(cluster) if host.name in trusted]
-    deciding = of_servers or list(trusted.values())
-    is_known = any(own.intersection(of_host) for of_host in deciding)
-    related = [of_host for of_host in trusted.values() if own.intersection(of_host)]
+    server_cas = [trusted[host.name] for host in identity.servers(cluster) if host.name in trusted]
+    deciding = server_cas or list(trusted.values())
+    is_known = any(own_cas.intersection(host_cas) for host_cas in deciding)
+    related = [host_cas for host_cas in trusted.values() if own_cas.intersection(host_cas)]
 
-    if any(_is_current(vault, of_host) for of_host in deciding):
+    if any(_is_current(vault, host_cas) for host_cas in deciding):
         # Ignore a host that was restored to the middle of a finished rotation. It is behind this machine, not ahead.
-        related = [of_host for of_host in related if not any(known.fingerprint in vault.retired for known in of_host)]
-    if is_known and all(_is_current(vault, of_host) for of_host in related):
+        related = [
+            host_cas for host_cas in related if not any(known.fingerprint in vault.retired for known in host_cas)
+        ]
+    if is_known and all(_is_current(vault, host_cas) for host_cas in related):
         return None
 
     fix = OBTAIN
@@ -125,7 +129,7 @@ def _outdated_vault(cluster: Cluster, vault: Vault, own: set[Authority], trusted
     elif is_known:
         what = "this machine is out of date: another one has rotated the cluster's certificates and passwords"
     else:
-        theirs = max(authority.made for of_host in deciding for authority in of_host)
+        theirs = max(authority.made for host_cas in deciding for authority in host_cas)
         ours = max(authority.made for authority in vault.authorities)
         what = (
             "this machine is out of date: its certificates and passwords are not those of the cluster "
@@ -139,7 +143,8 @@ def unseen(cluster: Cluster, reached: Collection[str]) -> Iterator[Problem]:
     some.
     """
     servers = [host.name for host in identity.servers(cluster)]
-    if cluster.vault and servers and not has_secrets(cluster) and not any(name in reached for name in servers):
+    would_generate_secrets = cluster.vault and servers and not has_secrets(cluster)
+    if would_generate_secrets and not any(name in reached for name in servers):
         yield Problem(
             CLUSTER_SECRETS,
             (),

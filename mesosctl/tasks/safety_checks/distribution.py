@@ -39,12 +39,10 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 if now != configured.runtime:
                     changed.setdefault((configured.runtime, now), []).append(host.name)
                     break
-        if (
-            (configured := host_facts.mesos.marathon)
-            and configured.started
-            and configured.runtime == APACHE
-            and runs_bundled(cluster, host, host_facts)
-        ):
+
+        marathon = host_facts.mesos.marathon
+        has_apache_marathon = marathon and marathon.started and marathon.runtime == APACHE
+        if has_apache_marathon and runs_bundled(cluster, host, host_facts):
             yield Problem(
                 "mesos-distribution",
                 (host.name,),

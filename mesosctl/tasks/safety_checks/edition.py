@@ -20,7 +20,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     if edition.choose_for_record(cluster) < recorded and not all(map(edition.is_blank, facts.values())):
         yield _older(cluster, recorded)
 
-    upgraded = tuple(name for name, of_host in facts.items() if of_host.can_roll_back)
+    upgraded = tuple(name for name, host_facts in facts.items() if host_facts.can_roll_back)
     if upgraded and edition.is_raised(cluster, facts):
         yield Problem(
             "edition-rollback",

@@ -19,21 +19,20 @@ def refusals(survey: SurveyedRun) -> Iterator[Problem]:
     A host is new if it runs none of the cluster's services yet. Only firewalls to which mesosctl has already added
     rules are considered.
     """
-    cluster, outside = survey.cluster, survey.servers
-    if not (outside and rules.is_managed(cluster)):
+    cluster, outside_facts = survey.cluster, survey.servers
+    if not (outside_facts and rules.is_managed(cluster)):
         return
 
-    new = [host for host in survey.hosts if host.name in survey.facts and not survey.facts[host.name].enabled]
-    closed = [
-        server.name
-        for server in identity.servers(cluster)
-        if server.name in outside
-        and outside[server.name].firewall.added
-        and any(rules.missing_for(host, cluster, server, outside[server.name]) for host in new)
-    ]
+    new_hosts = [host for host in survey.hosts if host.name in survey.facts and not survey.facts[host.name].enabled]
+    closed: list[str] = []
+    for server in identity.servers(cluster):
+        if server.name not in outside_facts or not outside_facts[server.name].firewall.added:
+            continue
+        if any(rules.missing_for(host, cluster, server, outside_facts[server.name]) for host in new_hosts):
+            closed.append(server.name)
 
     if closed:
-        names = [host.name for host in new]
+        names = [host.name for host in new_hosts]
         text = f"the firewall of {', '.join(closed)} does not admit {', '.join(names)} yet"
         fix = f"include those servers: mesosctl bootstrap --limit {','.join([*names, *closed])}"
         yield Problem("firewall-closed", (), text, fix)
