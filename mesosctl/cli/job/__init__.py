@@ -1,4 +1,8 @@
-"""`mesosctl job`: jobs on the cluster's Marathon."""
+"""The command group `mesosctl job`, which manages jobs: commands that Marathon runs once or on a schedule.
+
+`change` has the subcommands that create and destroy jobs, `run` those that start a job and print its output, and `show`
+those that list jobs and their runs.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""`mesosctl job apply` and `mesosctl job destroy`."""
+"""The commands `mesosctl job apply` and `mesosctl job destroy`, which change the jobs that Marathon stores.
+
+They only parse their arguments. The work is done in `operations/apps/jobs.py`, and `cli/output/jobs.py` prints it.
+"""
 
 from __future__ import annotations
 

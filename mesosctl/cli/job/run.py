@@ -1,4 +1,8 @@
-"""`mesosctl job run` and `mesosctl job logs`."""
+"""The commands `mesosctl job run`, which starts a job on Marathon, and `mesosctl job logs`, which prints its output.
+
+A job is a command or an image that runs until it exits, and each execution of it is a "run". `job run` starts either a
+stored job, or a temporary one that it creates from `--cmd` or `--image`.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +23,7 @@ from mesosctl.inspection.apps.job_runs import copy_output
 from mesosctl.operations.apps.job_run import OneOffTask, RunJob
 
 _CPUS, _MEM = 0.1, 128.0
+"""The default CPUs and memory (in MB) of a job that is created from `--cmd` or `--image`."""
 
 
 @click.command(short_help="Run a job, a command or an image now, and exit with its exit code.")
@@ -55,10 +60,14 @@ def run(
         raise UsageError("--cpus and --mem work only with --cmd or --image", fix="change the job's definition")
     if not id and not wait:
         raise UsageError("--no-wait works only with a stored job", fix="store it with `mesosctl job apply`")
+
     job = job_id(id) if id else OneOffTask(cmd=cmd, image=image, cpus=cpus or _CPUS, mem=mem or _MEM)
     operation, view = RunJob(job=job, write=write_output, wait=wait), RunJobView(quiet=quiet)
+
     treat_termination_as_interrupt()
     code = perform_on_marathon(operation, view, connection, dry_run=dry_run, quiet=quiet)
+
+    # Exit with the job's own exit code, which need not be one of mesosctl's.
     if view.failed:
         raise click.exceptions.Exit(view.failed.exit_code or ExitCode.FAILED)
     return code

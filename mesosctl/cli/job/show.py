@@ -1,4 +1,7 @@
-"""`mesosctl job list` and `mesosctl job history`."""
+"""The commands `mesosctl job list` and `mesosctl job history`, which show Marathon's jobs and their runs.
+
+They change nothing. `inspection/apps/job_runs.py` fetches the data, and `cli/output/job_runs.py` formats it.
+"""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Commands for trying mesosctl on this machine."""
+"""Commands for trying mesosctl on the local machine: `dev`, `lab` and `example`."""

@@ -1,4 +1,8 @@
-"""`mesosctl dev`: a cluster on this machine, in seconds."""
+"""The command `mesosctl dev` and its subcommands, which run a small cluster on the local machine.
+
+The cluster is a master, an agent and Marathon as ordinary processes, and starts in seconds. The package `mesosctl.dev`
+manages those processes. This module parses the options and prints the results.
+"""
 
 from __future__ import annotations
 
@@ -30,10 +34,13 @@ def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> Exit
     if dry_run:
         cluster.refuse_second()
         return would("start a master, an agent and Marathon on this machine")
+
+    # Treat these signals like Ctrl-C, so that they stop the cluster too.
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
     begin = time.monotonic()
     made = cluster.start(keep=keep)
+
     try:
         heading = f"The cluster is running after {time.monotonic() - begin:.1f} s."
         _show(made, heading, stop="mesosctl dev stop" if detach else "Ctrl-C")
@@ -45,6 +52,8 @@ def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> Exit
         echo("\nStopping …")
         cluster.stop(made)
         return ExitCode.OK
+
+    # One of the programs has exited. That is an error, unless `mesosctl dev stop` has stopped it.
     if cluster.was_stopped(made):
         return ExitCode.OK
     said = cluster.last_lines(made, ended)
@@ -82,13 +91,17 @@ def status() -> ExitCode:
 
 
 def _show(made: cluster.DevCluster, heading: str, *, stop: str) -> None:
+    """Print the cluster's addresses and how to run a first app. `stop` tells the user how to stop the cluster."""
     marathon = made.urls["marathon"]
     echo(f"{heading}\n")
     echo(f"  Marathon  {marathon}")
     echo(f"  Mesos     {made.urls['master']}")
     echo(f"  logs      {made.folder}\n")
+
     if not made.docker:
         echo("Docker is not available, so apps with images cannot run.")
-    # Without the address, an inventory in the folder where the line is pasted would choose the cluster.
+
+    # The example includes Marathon's address. Otherwise it would go to another cluster if it is pasted in a folder that
+    # has an inventory.
     echo(f"Run an app:  mesosctl app run -m {marathon} --id /hello --cmd 'echo Hello; sleep 1d'")
     echo(f"Stop it:     {stop}")

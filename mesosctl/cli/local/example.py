@@ -1,4 +1,4 @@
-"""`mesosctl example`: app definitions and an inventory to begin with."""
+"""The command `mesosctl example`, which prints a sample app definition or inventory for users to start from."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import click
 from mesosctl.cli.screen import echo
 
 FOLDER = "distribution/prefix/marathon/examples"
-"""They are also installed on hosts, next to Marathon."""
+"""The folder of the example apps, within the package. They are also installed on hosts, next to Marathon."""
 EXAMPLES = {
     "hello": "A shell command that writes to its log.",
     "web": "Two web servers with a health check.",

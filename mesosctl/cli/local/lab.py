@@ -1,4 +1,9 @@
-"""`mesosctl lab`: throw-away hosts on this machine, to try mesosctl on."""
+"""The command group `mesosctl lab`, which manages throw-away hosts on the local machine.
+
+A lab is a named set of Docker containers with systemd and sshd, on which users can try mesosctl and rehearse failures
+such as a power cut or a network partition. The package `mesosctl.lab` does the work. This module parses the options and
+prints the results.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +30,7 @@ name_option = click.option("--name", default="lab", show_default=True, metavar="
 
 
 class _LabGroup(click.Group):
-    """Its help begins with the two commands that everybody needs."""
+    """A click group whose help lists `up` and `down` first, in a section of their own, since everybody needs them."""
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         basic = ("up", "down")
@@ -102,12 +107,14 @@ def up(
             echo(f"the lab {name} already exists", err=True)
             return ExitCode.OK
         return would(f"create the lab {name} with {plural(hosts, 'host')}", output)
+
     kind = labs.ImageKind.BAKED if baked else labs.ImageKind.PLAIN
     with _progress() as progress:
         made = labs.up(name, hosts, kind, progress, system)
     text = made.inventory_text()
     if inventory:
         made.copy_inventory(inventory)
+
     render(
         made, output, text=partial(_show_new, inventory), document=lambda made: {**_described(made), "inventory": text}
     )
@@ -115,7 +122,10 @@ def up(
 
 
 def _user_image(image: str, *, baked: bool) -> labs.UserImage:
-    """The value of --from. Raises UsageError for the options that only the lab's own images have."""
+    """Return the image that `--from` selects.
+
+    Raises UsageError if `--release` or `--baked` is given too, since those apply only to the lab's own images.
+    """
     source_of = click.get_current_context().get_parameter_source
     if source_of("release") is not ParameterSource.DEFAULT:
         raise UsageError("--from and --release both select the hosts' system", fix="leave one of them out")
@@ -125,6 +135,9 @@ def _user_image(image: str, *, baked: bool) -> labs.UserImage:
 
 
 def _show_new(inventory: Path | None, made: labs.Lab) -> None:
+    """Print the new lab's inventory, or the path of the file that it was written to, and warn that it has no
+    passwords.
+    """
     if inventory:
         names = ", ".join(host.name for host in made.hosts)
         echo(f"up: {names}; the inventory is {inventory}")
@@ -141,6 +154,7 @@ def list_(output: str) -> None:
 
 
 def _show_labs(existing: Sequence[labs.Lab]) -> None:
+    """Print a table with a row for each host of each lab. A lab that has no hosts is shown as left over."""
     rows = [
         (one.name, host.name, host.address, one.image, one.release, _state(one, host))
         for one in existing
@@ -271,17 +285,25 @@ def _exists(name: str) -> bool:
 
 
 def _known(name: str, hosts: Sequence[str]) -> str:
-    """The names of hosts of a lab. Raises UsageError if it lacks one."""
+    """Return the names of these hosts of the lab `name`, joined by commas.
+
+    Raises UsageError if the lab has no such host, so that a dry run fails as the real command would.
+    """
     known = labs.find(name)
     return ", ".join(known.host(host).name for host in hosts)
 
 
 @contextmanager
 def _progress() -> Iterator[Progress]:
-    """Progress on standard error: one line that changes on a terminal, else a line for each step."""
+    """Yield a function that prints progress messages to standard error.
+
+    On a terminal, each message overwrites the one before, and the last is erased at the end. Otherwise, each message
+    gets its own line.
+    """
     if not sys.stderr.isatty():
         yield lambda text: echo(f"lab: {text}", err=True)
         return
+
     width = shutil.get_terminal_size().columns - 1
     try:
         yield lambda text: echo(f"\r\033[Klab: {text} …"[: width + 4], err=True, nl=False)
@@ -290,6 +312,7 @@ def _progress() -> Iterator[Progress]:
 
 
 def _described(one: labs.Lab) -> dict[str, Any]:
+    """Return a lab and its hosts for the JSON or YAML output."""
     return {
         "name": one.name,
         "image": one.image,
@@ -308,5 +331,6 @@ def _described(one: labs.Lab) -> dict[str, Any]:
 
 
 def _state(one: labs.Lab, host: labs.LabHost) -> str:
+    """Return whether a host is on or off, and from which hosts a network partition cuts it off."""
     cut = one.cuts().get(host.name)
     return ("on" if host.running else "off") + (f", cut from {', '.join(cut)}" if cut else "")

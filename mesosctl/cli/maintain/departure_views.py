@@ -1,4 +1,9 @@
-"""How `remove` and `replace` show a host that leaves."""
+"""Prints the plans and results of `mesosctl remove` and `mesosctl replace`, which take a host out of the cluster.
+
+A view (see `cli/view.py`) turns an operation's plan and outcome into text for people, and into a "document" for
+`--output json` or `yaml`. The plan of `remove` is a `Departure`. That of `replace` is a `Succession`, which consists of
+the new host and the departure of the old one.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +26,8 @@ from mesosctl.operations.hosts.replace import Succession
 
 @dataclass
 class RemoveView(ClusterView[Departure, Outcome]):
+    """The view of `mesosctl remove`. `host` is the name of the host that leaves."""
+
     host: str
 
     def show_plan(self, plan: Departure, *, dry_run: bool) -> None:
@@ -38,15 +45,19 @@ class RemoveView(ClusterView[Departure, Outcome]):
 
 @dataclass
 class ReplaceView(ClusterView[Succession, Outcome]):
+    """The view of `mesosctl replace`. `old` is the name of the host that leaves."""
+
     old: str
 
     def show_plan(self, plan: Succession, *, dry_run: bool) -> None:
+        """Print what will happen to the new host, and then what will happen to the old one."""
         host = plan.new
         echo(f"  {host.name} ({host.address}) will get the settings of {self.old}: {', '.join(sorted(host.roles))}")
         for key in _fingerprints(plan):
             echo(f"  {host.name} will be trusted by its SSH host key {key}")
         if host.has(Role.ZOOKEEPER):
             echo(f"  ZooKeeper: {host.name} will join as server {host.zookeeper_id}")
+
         _show_departure(plan.departure, self.cluster)
         _show_restarts(plan.departure)
         _show_restarts_of_successor(plan, self.cluster)
@@ -66,6 +77,8 @@ class ReplaceView(ClusterView[Succession, Outcome]):
 
 @dataclass
 class FinishDepartureView(ClusterView[Update, Outcome]):
+    """The view for finishing a `remove` or `replace` that was interrupted after the host had left the inventory."""
+
     host: str
 
     def show_plan(self, plan: Update, *, dry_run: bool) -> None:
@@ -86,6 +99,7 @@ class FinishDepartureView(ClusterView[Update, Outcome]):
 
 
 def _fingerprints(plan: Succession) -> list[str]:
+    """Return the fingerprints of the new host's SSH host keys that mesosctl will start to trust."""
     return [scan.key.fingerprint for scan in plan.host_keys if scan.key]
 
 
@@ -107,17 +121,20 @@ def _show_departure(plan: Departure, cluster: Cluster) -> None:
     """Print what will happen to a host that leaves."""
     host, name = plan.host, plan.host.name
     _show_workloads(plan)
+
     if host.has(Role.ZOOKEEPER):
         echo(f"  ZooKeeper: {name} will leave; the members will be {', '.join(plan.zookeeper_members)}")
         if len(plan.zookeeper_members) == 2:
             echo("    two servers lose their quorum if either fails; add a third soon")
     if host.has(Role.INGRESS):
         echo(f"  {name} will no longer serve apps: take {host.address} out of their DNS records first")
+
     if plan.force:
         echo(f"  {name} will not be contacted; its tasks will be replaced immediately")
     else:
         data = "all logs and all other data" if plan.kept else "all data and logs"
         echo(f"  {name}: everything that mesosctl installed will be removed, with {data}")
+
     _show_revocation(name, revoked_with(cluster, host))
     lost = ", and its address added to lost_hosts, so that the other hosts ignore it" if plan.force else ""
     echo(f"  {cluster.path.name}: {name} will be deleted{lost}")
@@ -129,7 +146,10 @@ def _show_restarts(plan: Update) -> None:
 
 
 def _show_restarts_of_successor(plan: Succession, cluster: Cluster) -> None:
-    """What no dry run shows: the new host has no services yet, and cannot be asked before it is trusted."""
+    """Print the restarts that involve the new host, and that the plan's dry runs cannot predict.
+
+    The new host has no services yet, and mesosctl cannot examine it until its SSH host key is trusted.
+    """
     new, old = plan.new, plan.departure.host
     if plan.host_keys and new.has(Role.AGENT) and cluster.proxy.configured and cluster.proxy.tools.docker:
         echo(f"  docker will restart on {new.name} for the proxy, if it already runs there")
@@ -140,10 +160,11 @@ def _show_restarts_of_successor(plan: Succession, cluster: Cluster) -> None:
 
 
 def _show_upgrade(plan: Update, cluster: Cluster) -> None:
+    """Warn if reconfiguring the remaining hosts will also change the version of their software."""
     if not (upgrade := plan.upgrade):
         return
 
-    # The document has no versions, so these lines are printed with --output too.
+    # The JSON or YAML document does not include the versions, so these lines are printed even with --output.
     echo(
         "\nThis also changes the version of the cluster, without a canary and without a rollback.",
         wrap=True,
@@ -155,6 +176,7 @@ def _show_upgrade(plan: Update, cluster: Cluster) -> None:
 
 
 def _show_workloads(plan: Departure) -> None:
+    """Print what will happen to the tasks and persistent volumes on the host that leaves."""
     host, name = plan.host, plan.host.name
     if plan.moves:
         show_moves(plan.moves, except_for=plan.volumes.moved_apps)
@@ -162,11 +184,13 @@ def _show_workloads(plan: Departure) -> None:
         echo(f"  the agent of {name} is not registered: any tasks still running there will be killed")
     elif host.has(Role.AGENT) and not plan.volumes.is_known:
         echo(f"  persistent volumes on {name} will be given up: their apps will start with empty ones elsewhere")
+
     for line in (*task_lines(plan.unplanned_tasks), *volume_lines(plan)):
         echo(line)
 
 
 def _show_revocation(name: str, revoked: Revoked | None) -> None:
+    """Print which credentials of the leaving host will be revoked, and whether shared secrets need rotating."""
     if not revoked:
         return
     if what := _revoked_items(revoked):
@@ -176,12 +200,16 @@ def _show_revocation(name: str, revoked: Revoked | None) -> None:
 
 
 def _show_kept(plan: Departure) -> None:
+    """Print the volumes that could not be moved, and whose data remain on the removed host."""
     if lines := list(kept_lines(plan)):
         echo("\n" + "\n".join(lines))
 
 
 def _show_departed(cluster: Cluster, name: str, result: str) -> None:
-    """Print what ended with a host that `cluster` still had, the result, and what to do next."""
+    """Print the credentials that were revoked, the line `result`, and what to do next.
+
+    `cluster` is the cluster from before the operation, which still has the host.
+    """
     revoked = revoked_with(cluster, cluster.host(name))
     if revoked and (what := _revoked_items(revoked)):
         echo(f"\n{name}: revoked {what}")
@@ -197,5 +225,6 @@ def _next(name: str, needs_rotation: bool) -> str:
 
 
 def _revoked_items(revoked: Revoked) -> str:
+    """Return a phrase such as "the credential NAME and its certificate", or "" if nothing is revoked."""
     credential = [f"the credential {revoked.credential}"] if revoked.credential else []
     return " and ".join([*credential, *(["its certificate"] if revoked.certificate else [])])

@@ -1,4 +1,8 @@
-"""`mesosctl drain` and `undrain`: take an agent out of the cluster, and back."""
+"""The commands `mesosctl drain`, which moves all tasks off a Mesos agent, and `mesosctl undrain`, which reverses that.
+
+The work is done in `operations/agents/drain.py`. Each command here has a view (see `cli/view.py`), which prints the
+operation's plan and outcome, and builds its JSON or YAML document.
+"""
 
 from __future__ import annotations
 
@@ -42,6 +46,8 @@ def drain(
 
 @dataclass
 class DrainView(ClusterView[DrainPlan, Outcome]):
+    """The view of `mesosctl drain`."""
+
     host: str
 
     def show_plan(self, plan: DrainPlan, *, dry_run: bool) -> None:
@@ -76,6 +82,8 @@ def undrain(host: str, dry_run: bool, options: RunOptions, connection: ClusterCo
 
 @dataclass
 class UndrainView(ClusterView[Plan, Outcome]):
+    """The view of `mesosctl undrain`."""
+
     host: str
 
     def show_plan(self, plan: Plan, *, dry_run: bool) -> None:

@@ -1,4 +1,8 @@
-"""What `drain`, `remove` and `replace` share: their options, and how they show the tasks that move."""
+"""Options and output that are shared by the commands that drain an agent: `drain`, `remove`, `replace` and `patch`.
+
+To drain an agent is to move its tasks to other agents. The plan for that is a `Moves`, with one `Move` for each app or
+pod that has tasks there. This module prints such a plan as text, and converts it for JSON or YAML output.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,10 @@ timeout_option = click.option(
 
 
 def departure_options(host: str) -> Callable[[Function], Function]:
-    """The options of commands that take a host out; `host` is its name in their usage."""
+    """Return a decorator that adds the options of `remove` and `replace`.
+
+    `host` is the placeholder for the leaving host in the command's help, such as `HOST` or `OLD`.
+    """
     force = click.option(
         "--force",
         is_flag=True,
@@ -51,7 +58,7 @@ def departure_options(host: str) -> Callable[[Function], Function]:
 
 
 def moves_document(plan: Moves | None) -> Fields:
-    """The tasks that will be moved or killed. Without a plan, the lists are empty."""
+    """Return the JSON fields that list the tasks which will be moved or killed. Without a plan, the lists are empty."""
     if not plan:
         return {"apps": [], "frameworks": [], "job_runs": []}
     return {"apps": list(map(_move_document, plan.moves)), "frameworks": plan.others, "job_runs": runs_document(plan)}
@@ -70,11 +77,15 @@ def _move_document(move: Move) -> Fields:
 
 
 def runs_document(plan: Moves | None) -> list[dict[str, str]]:
+    """Return the JSON entries for the job runs that are active on the agent."""
     return [run._asdict() for run in plan.runs] if plan else []
 
 
 def show_moves(plan: Moves, except_for: Collection[str] = ()) -> None:
-    """Print what will move, and what will be killed. Other lines tell of the apps in `except_for`."""
+    """Print which tasks will be moved, and which will be killed.
+
+    The apps in `except_for` are left out, because the caller describes them itself.
+    """
     killed = click.style("will be killed", fg="red")
     for move in (move for move in plan.moves if move.app not in except_for):
         if move.replaced:
@@ -83,6 +94,7 @@ def show_moves(plan: Moves, except_for: Collection[str] = ()) -> None:
             echo(f"  {move.app}: {_share(move.killed, move)} {killed}, because {move.reason}")
         if move.waits:
             echo(f"    {click.style('the drain will have to wait', fg='yellow')}: {move.waits}")
+
     for line in unmoved_lines(plan):
         echo(f"  {line}")
     if not (plan.moves or plan.others or plan.runs):
@@ -94,7 +106,7 @@ def _share(count: int, move: Move) -> str:
 
 
 def unmoved_lines(plan: Moves) -> Iterator[str]:
-    """What will happen to the tasks that belong to no app or pod."""
+    """Yield a line for each job run and each other framework on the agent. A drain cannot move their tasks."""
     killed = click.style("will be killed", fg="red")
     for run in plan.runs:
         yield f"{run.job}: the drain will wait for run {run.id}, which {killed} if it outlasts --timeout"

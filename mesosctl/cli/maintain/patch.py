@@ -1,4 +1,8 @@
-"""`mesosctl patch` and `reboot`."""
+"""The commands `mesosctl patch` and `mesosctl reboot`, which update and reboot hosts while the apps keep running.
+
+Both run the operation in `operations/patch/`. Its plan has one `Turn` for each host, which says what will be done there
+and which tasks have to move. `PatchView` prints that plan and the outcome.
+"""
 
 from __future__ import annotations
 
@@ -24,6 +28,7 @@ from mesosctl.support.text import host_list, plural, some
 
 
 def _options(function: Callable[..., Any]) -> Any:
+    """Decorate a command with the options that `patch` and `reboot` have in common."""
     on_hosts = run_options_without("timeout", "output")
     return dry_run_option(yes_option(accept_option(timeout_option(on_hosts(connection_options(function))))))
 
@@ -63,6 +68,7 @@ def _perform(
     options: RunOptions,
     connection: ClusterConnection,
 ) -> ExitCode:
+    """Connect to the cluster and run the operation, with the values of the shared options."""
     session = host_session(connection, options, uses_proxy=operation.with_updates)
     view = PatchView(session, operation.action)
     return session.perform(operation, view, yes=yes, dry_run=dry_run, accepted=accepted)
@@ -70,6 +76,8 @@ def _perform(
 
 @dataclass
 class PatchView(ClusterView[PatchPlan, Patched]):
+    """The view of `patch` and `reboot`. `action` is the name of the command."""
+
     action: str
     needs_operator = True
 
@@ -103,8 +111,13 @@ def _turn_document(turn: Turn) -> Fields:
 
 
 def _plan_lines(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
+    """Yield the lines of the plan: the hosts in order, each with its work and the effects on users.
+
+    The first host is marked as the canary, because the others are handled only if it succeeds.
+    """
     if plan.is_resumed:
         yield "This will continue a run that was interrupted."
+
     yield "The hosts will be handled in this order, unless the leaders change:"
     for turn in plan.turns:
         is_canary = turn is plan.turns[0] and len(plan.turns) > 1 and not plan.is_resumed
@@ -116,15 +129,18 @@ def _plan_lines(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
 
 
 def _work(turn: Turn) -> str:
+    """Describe what will be done on a host: updates, a reboot, or only ending the drain of its agent."""
     needs = turn.needs
     if not needs.updates:
         reason = "" if needs.reboot == ON_REQUEST else f" ({needs.reboot})"
         return f"reboot{reason}" if needs.reboot else "return its agent to service"
+
     updates = f"{plural(len(needs.updates), 'update')} ({some(needs.updates, 'packages')})"
     return f"{updates}, then a reboot" + ("" if needs.reboot else " if needed")
 
 
 def _effects(turn: Turn, cluster: Cluster) -> Iterator[str]:
+    """Yield a line for each app, task or service that will be affected while the host reboots."""
     down = click.style("will be down", fg="red")
     if turn.moves:
         for move in turn.moves.moves:
@@ -134,8 +150,10 @@ def _effects(turn: Turn, cluster: Cluster) -> Iterator[str]:
         yield from unmoved_lines(turn.moves)
     elif turn.host.has(Role.AGENT):
         yield "its agent is not registered, so any tasks there cannot be moved first"
+
     if turn.host.has(Role.INGRESS) and len(cluster.with_role(Role.INGRESS)) == 1:
         yield f"the ingress {down} during the reboot, because no other host has that role"
+
     for role, fewest in ((Role.ZOOKEEPER, 3), (Role.MASTER, 2), (Role.MARATHON, 2)):
         if turn.host.has(role) and len(cluster.with_role(role)) < fewest:
             yield f"the role {role} has no redundancy: during the reboot, no task will be started or replaced"

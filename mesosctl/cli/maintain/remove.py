@@ -1,4 +1,8 @@
-"""`mesosctl remove` and `replace`."""
+"""The commands `mesosctl remove` and `mesosctl replace`, which take a host out of the cluster permanently.
+
+The work is done in `operations/hosts/`, and `departure_views` prints it. Both commands also handle a host that is no
+longer in the inventory file: either an interrupted run has deleted it there, or the operator has.
+"""
 
 from __future__ import annotations
 
@@ -43,6 +47,7 @@ def remove(
     session = host_session(connection, options)
     if has_left_inventory(session.cluster, host):
         return _finish_departure(session, host, "remove", yes=yes, dry_run=dry_run)
+
     inventory = _relist(session, host)
     operation = Remove(
         host_named(session.cluster, host),
@@ -80,6 +85,7 @@ def replace(
     session = host_session(connection, options)
     if has_left_inventory(session.cluster, old):
         return _finish_departure(session, old, "replace", yes=yes, dry_run=dry_run)
+
     inventory = _relist(session, old)
     removal = Remove(
         host_named(session.cluster, old),
@@ -94,16 +100,24 @@ def replace(
 
 
 def _finish_departure(session: Session, name: str, action: str, *, yes: bool, dry_run: bool) -> ExitCode:
+    """Finish an interrupted `remove` or `replace` that has already deleted the host from the inventory."""
     echo(f"{name} has already left the inventory; this will update the other hosts.")
     return session.perform(FinishDeparture(action, name), FinishDepartureView(session, name), yes=yes, dry_run=dry_run)
 
 
 def _relist(session: Session, name: str) -> bytes | None:
-    """If the host's line has already been deleted, continue with an inventory that has it, and return its text."""
+    """Put a host that the operator has deleted from the inventory back into the session's copy, so it can be removed.
+
+    The host's settings come from the cluster record, the list of members that the servers keep. Any other members that
+    are missing from the inventory are put back too, with a warning.
+
+    Returns the text of the restored inventory, or None if the host is still listed or is not a member.
+    """
     record = None if session.cluster.has_host(name) else session.catch_up()
     relisted = membership.relist_members(session.cluster, record, name) if record else None
     if not relisted:
         return None
+
     text, members = relisted
     session.context = session.context.with_inventory(text)
     for other in (member.name for member in members if member.name != name):

@@ -1,4 +1,8 @@
-"""`mesosctl start-cluster`, `stop-cluster` and `restart`."""
+"""The commands `mesosctl start-cluster`, `stop-cluster` and `restart`, which control the cluster's services.
+
+The work is done by operations in `mesosctl.operations`. The views here (see `cli/view.py`) add to the usual report of
+what has changed on each host.
+"""
 
 from __future__ import annotations
 
@@ -46,6 +50,7 @@ def start_cluster(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCo
     code = session.perform(StartCluster(), ReportView(session), yes=True, dry_run=dry_run)
     if dry_run or code is not ExitCode.OK:
         return code
+
     status = once_settled(session.status)
     status_table.show(session.cluster, status)
     return ExitCode.OK if status.is_working else ExitCode.FAILED
@@ -70,6 +75,10 @@ def stop_cluster(inventory: Path, dry_run: bool, yes: bool, options: RunOptions)
 
 
 class StopView(ReportView[StopPlan, Outcome]):
+    """The view of `stop-cluster`. Its plan also says what will stop working, and after what time tasks would be
+    killed.
+    """
+
     def show_plan(self, plan: StopPlan, *, dry_run: bool) -> None:
         super().show_plan(plan, dry_run=dry_run)
         if not plan.pending:
@@ -101,6 +110,8 @@ def restart(service: str, inventory: Path, dry_run: bool, diff: bool, yes: bool,
 
 @dataclass
 class ServiceRestartView(ReportView[Plan, Outcome]):
+    """The view of `restart`, which ends with the command to run next."""
+
     dry_run: bool
 
     def show_advice(self, plan: Plan, outcome: Outcome | None, code: ExitCode) -> None:

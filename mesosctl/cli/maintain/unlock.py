@@ -1,4 +1,8 @@
-"""`mesosctl unlock`."""
+"""The command `mesosctl unlock`, which releases the locks that a killed run of mesosctl has left behind.
+
+Each command that changes hosts locks them first, so that two runs cannot interfere. The work is done in
+`operations/hosts/unlock.py`, and `UnlockView` prints it.
+"""
 
 from __future__ import annotations
 
@@ -45,17 +49,21 @@ def unlock(inventory: Path, dry_run: bool, yes: bool, accepted: tuple[str, ...],
 
 
 class UnlockView(ClusterView[UnlockPlan, Unlocked]):
+    """The view of `unlock`. It lists the locks, and makes the command fail if any host could not be handled."""
+
     def show_plan(self, plan: UnlockPlan, *, dry_run: bool) -> None:
         for _, hosts in by_run(plan.holders):
             echo(locks_text({name: plan.holders[name] for name in hosts}))
 
     def show_result(self, plan: UnlockPlan, outcome: Unlocked | None) -> None:
+        """Print which hosts were released, or that none was locked, and then the hosts that have failed."""
         report = final_report(plan, outcome)
         failures = report.failures if report else {}
         if outcome and outcome.released:
             echo(f"released {host_list(outcome.released, 60)}. Next: run the interrupted command again")
         elif not plan.pending:
             echo("none of the hosts that answered is locked" if failures else "no host is locked")
+
         for name, failure in failures.items():
             echo(f"{name}: {failure.cause}: {failure.message}", err=True)
 
@@ -73,6 +81,7 @@ class UnlockView(ClusterView[UnlockPlan, Unlocked]):
 
 
 def _locks(plan: UnlockPlan) -> Iterator[Fields]:
+    """Yield a JSON entry for each run that holds locks, with the hosts that it has locked."""
     for holder, hosts in by_run(plan.holders):
         yield {
             "run": holder.run,

@@ -1,4 +1,11 @@
-"""`mesosctl upgrade` and `rollback`: another version of Mesos, ZooKeeper and Marathon on all hosts, and back."""
+"""The commands `mesosctl upgrade` and `mesosctl rollback`, which change the version of Mesos, ZooKeeper and Marathon.
+
+An upgrade starts with a "canary": a host that gets the new version first, and must work before the others follow. The
+hosts keep the previous version for `rollback` until the upgrade is "finalized" with `upgrade --finalize`.
+
+The work is done in `operations/upgrade/`. The views here (see `cli/view.py`) print the plans, and advise what to run
+next.
+"""
 
 from __future__ import annotations
 
@@ -62,6 +69,8 @@ def upgrade(
 
 
 class UpgradeView(ReportView[UpgradePlan, Upgraded]):
+    """The view of `upgrade`. It prints the report of the hosts only if the upgrade was applied or a host has failed."""
+
     def show_plan(self, plan: UpgradePlan, *, dry_run: bool) -> None:
         _show_versions(self.cluster, plan)
         if self.diff and plan.canaries:
@@ -104,9 +113,13 @@ def rollback(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: Run
 
 
 class RollbackView(ReportView[RollbackPlan, Outcome]):
+    """The view of `rollback`. Its plan warns about the features that the previous version lacks."""
+
     def show_plan(self, plan: RollbackPlan, *, dry_run: bool) -> None:
+        """Print the versions that will be restored, and warn about what will stop working."""
         for line in versions.way_back(plan.before, plan.former):
             echo(line, wrap=True)
+
         if agents := list(plan.former.without_trash):
             self.session.warn(
                 f"{host_list(agents, 60)}: the previous version has no trash. Destroyed volumes will be deleted "
@@ -114,6 +127,7 @@ class RollbackView(ReportView[RollbackPlan, Outcome]):
             )
         for loss in plan.losses:
             self.session.warn(loss)
+
         super().show_plan(plan, dry_run=dry_run)
 
     def show_advice(self, plan: RollbackPlan, outcome: Outcome | None, code: ExitCode) -> None:
@@ -123,6 +137,8 @@ class RollbackView(ReportView[RollbackPlan, Outcome]):
 
 
 class FinalizeView(ReportView[FinalizePlan, Outcome]):
+    """The view of `upgrade --finalize`."""
+
     def show_plan(self, plan: FinalizePlan, *, dry_run: bool) -> None:
         if plan.upgraded:
             for line in versions.present(self.cluster, plan.upgraded):
@@ -131,7 +147,7 @@ class FinalizeView(ReportView[FinalizePlan, Outcome]):
         super().show_plan(plan, dry_run=dry_run)
 
     def has_summary(self, plan: FinalizePlan, outcome: Outcome | None) -> bool:
-        # A host that did not answer may be the one that was upgraded.
+        # Show the report if a host has failed, because that host may be the only one that was upgraded.
         report = final_report(plan, outcome)
         return bool(plan.upgraded or not report or report.failed)
 
@@ -143,21 +159,29 @@ class FinalizeView(ReportView[FinalizePlan, Outcome]):
 
 
 def _show_versions(cluster: Cluster, plan: UpgradePlan) -> None:
+    """Print which versions will change, which services will restart, and which hosts are the canaries.
+
+    A plan without canaries has nothing to upgrade. In that case, say that all hosts are up to date, unless one has
+    failed.
+    """
     if not plan.canaries:
         if not plan.report.failed:
             present = {name: host.version or "no version" for name, host in plan.before.items()}
             echo(f"All hosts are up to date: Mesos {versions_text(present)}", wrap=True)
         return
+
     resumes = any(host.upgrading for host in plan.before.values())
     without_versions = "This continues an unfinished upgrade" if resumes else "Configuration only"
     for line in [*versions.forward(cluster, plan.report, plan.before, plan.packages)] or [without_versions]:
         echo(line, wrap=True)
+
     restarts: dict[str, list[str]] = {}
     for name, result in plan.report.results():
         if result.status is Status.PENDING and Action.RESTART in result.actions:
             restarts.setdefault(result.subject, []).append(name)
     for service, names in restarts.items():
         echo(f"  {service} will restart on {host_list(names, 60)}", wrap=True)
+
     for note, names_concerned in plan.notes.items():
         echo(f"{host_list(names_concerned, 60)}: {note}", wrap=True)
     if plan.finalizes_earlier:
