@@ -36,29 +36,29 @@ def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> Exit
         return would("start a master, an agent and Marathon on this machine")
 
     # Treat these signals like Ctrl-C, so that they stop the cluster too.
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, signal.default_int_handler)
-    begin = time.monotonic()
-    made = cluster.start(keep=keep)
+    for signal_number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(signal_number, signal.default_int_handler)
+    started_at = time.monotonic()
+    dev_cluster = cluster.start(keep=keep)
 
     try:
-        heading = f"The cluster is running after {time.monotonic() - begin:.1f} s."
-        _show(made, heading, stop="mesosctl dev stop" if detach else "Ctrl-C")
+        heading = f"The cluster is running after {time.monotonic() - started_at:.1f} s."
+        _show(dev_cluster, heading, stop="mesosctl dev stop" if detach else "Ctrl-C")
         if detach:
             return ExitCode.OK
-        while not (ended := made.ended()):
+        while not (exited_program := dev_cluster.ended()):
             time.sleep(0.5)
     except KeyboardInterrupt:
         echo("\nStopping …")
-        cluster.stop(made)
+        cluster.stop(dev_cluster)
         return ExitCode.OK
 
     # One of the programs has exited. That is an error, unless `mesosctl dev stop` has stopped it.
-    if cluster.was_stopped(made):
+    if cluster.was_stopped(dev_cluster):
         return ExitCode.OK
-    said = cluster.last_lines(made, ended)
-    cluster.stop(made)
-    raise MesosctlError(f"{ended} has exited, so the cluster was stopped:\n{said}")
+    log_tail = cluster.last_lines(dev_cluster, exited_program)
+    cluster.stop(dev_cluster)
+    raise MesosctlError(f"{exited_program} has exited, so the cluster was stopped:\n{log_tail}")
 
 
 @dev.command(short_help="Stop the cluster and its apps.")
@@ -66,39 +66,39 @@ def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> Exit
 @click.pass_context
 def stop(context: click.Context, dry_run: bool) -> ExitCode:
     """Stop the cluster and its apps."""
-    recorded = cluster.recorded()
-    if not recorded:
+    dev_cluster = cluster.recorded()
+    if not dev_cluster:
         echo("no cluster is running")
         return ExitCode.OK
     if dry_run or (context.parent and context.parent.params["dry_run"]):
-        return would("stop the cluster and its apps" + ("" if recorded.keep else ", and delete its state"))
-    cluster.stop(recorded)
-    echo("stopped" + ("; its state is kept" if recorded.keep else ""))
+        return would("stop the cluster and its apps" + ("" if dev_cluster.keep else ", and delete its state"))
+    cluster.stop(dev_cluster)
+    echo("stopped" + ("; its state is kept" if dev_cluster.keep else ""))
     return ExitCode.OK
 
 
 @dev.command(short_help="Show whether the cluster is running, and its addresses.")
 def status() -> ExitCode:
     """Show whether the cluster is running, and its addresses. Exits with 1 if it is not."""
-    recorded = cluster.recorded()
-    if not recorded:
+    dev_cluster = cluster.recorded()
+    if not dev_cluster:
         raise MesosctlError("no cluster is running", fix="start one: mesosctl dev")
-    if ended := recorded.ended():
-        fix = f"its log is {recorded.log(ended)}; stop the rest with: mesosctl dev stop"
-        raise MesosctlError(f"{ended} has exited", fix=fix)
-    _show(recorded, "The cluster is running.", stop="mesosctl dev stop")
+    if exited_program := dev_cluster.ended():
+        fix = f"its log is {dev_cluster.log(exited_program)}; stop the rest with: mesosctl dev stop"
+        raise MesosctlError(f"{exited_program} has exited", fix=fix)
+    _show(dev_cluster, "The cluster is running.", stop="mesosctl dev stop")
     return ExitCode.OK
 
 
-def _show(made: cluster.DevCluster, heading: str, *, stop: str) -> None:
+def _show(dev_cluster: cluster.DevCluster, heading: str, *, stop: str) -> None:
     """Print the cluster's addresses and how to run a first app. `stop` tells the user how to stop the cluster."""
-    marathon = made.urls["marathon"]
+    marathon = dev_cluster.urls["marathon"]
     echo(f"{heading}\n")
     echo(f"  Marathon  {marathon}")
-    echo(f"  Mesos     {made.urls['master']}")
-    echo(f"  logs      {made.folder}\n")
+    echo(f"  Mesos     {dev_cluster.urls['master']}")
+    echo(f"  logs      {dev_cluster.folder}\n")
 
-    if not made.docker:
+    if not dev_cluster.docker:
         echo("Docker is not available, so apps with images cannot run.")
 
     # The example includes Marathon's address. Otherwise it would go to another cluster if it is pasted in a folder that

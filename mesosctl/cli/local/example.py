@@ -26,8 +26,8 @@ def example(name: str | None) -> None:
     For instance: mesosctl example web | mesosctl app run -
     """
     if name is None:
-        for example_name, what in EXAMPLES.items():
-            echo(f"{example_name:<11}{what}")
+        for example_name, description in EXAMPLES.items():
+            echo(f"{example_name:<11}{description}")
     elif name == "inventory":
         from mesosctl.inventory.example import EXAMPLE
 

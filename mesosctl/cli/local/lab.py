@@ -110,13 +110,16 @@ def up(
 
     kind = labs.ImageKind.BAKED if baked else labs.ImageKind.PLAIN
     with _progress() as progress:
-        made = labs.up(name, hosts, kind, progress, system)
-    text = made.inventory_text()
+        new_lab = labs.up(name, hosts, kind, progress, system)
+    text = new_lab.inventory_text()
     if inventory:
-        made.copy_inventory(inventory)
+        new_lab.copy_inventory(inventory)
 
     render(
-        made, output, text=partial(_show_new, inventory), document=lambda made: {**_described(made), "inventory": text}
+        new_lab,
+        output,
+        text=partial(_show_new, inventory),
+        document=lambda new_lab: {**_described(new_lab), "inventory": text},
     )
     return ExitCode.OK
 
@@ -134,15 +137,15 @@ def _user_image(image: str, *, baked: bool) -> labs.UserImage:
     return labs.UserImage(image)
 
 
-def _show_new(inventory: Path | None, made: labs.Lab) -> None:
+def _show_new(inventory: Path | None, new_lab: labs.Lab) -> None:
     """Print the new lab's inventory, or the path of the file that it was written to, and warn that it has no
     passwords.
     """
     if inventory:
-        names = ", ".join(host.name for host in made.hosts)
+        names = ", ".join(host.name for host in new_lab.hosts)
         echo(f"up: {names}; the inventory is {inventory}")
     else:
-        echo(made.inventory_text(), nl=False)
+        echo(new_lab.inventory_text(), nl=False)
     echo(WITHOUT_PASSWORDS, err=True)
 
 
@@ -155,16 +158,20 @@ def list_(output: str) -> None:
 
 def _show_labs(existing: Sequence[labs.Lab]) -> None:
     """Print a table with a row for each host of each lab. A lab that has no hosts is shown as left over."""
-    rows = [
-        (one.name, host.name, host.address, one.image, one.release, _state(one, host))
-        for one in existing
-        for host in one.hosts
-    ]
-    rows += [(one.name, "-", "-", "-", "-", "left over: mesosctl lab down") for one in existing if not one.hosts]
+    rows: list[tuple[str, ...]] = []
+    for listed_lab in existing:
+        for host in listed_lab.hosts:
+            state = _state(listed_lab, host)
+            rows.append((listed_lab.name, host.name, host.address, listed_lab.image, listed_lab.release, state))
+    for listed_lab in existing:
+        if not listed_lab.hosts:
+            rows.append((listed_lab.name, "-", "-", "-", "-", "left over: mesosctl lab down"))
+
     if not rows:
         echo("no labs", err=True)
         return
-    release_width = max(9, *(len(one.release) for one in existing))
+
+    release_width = max(9, *(len(listed_lab.release) for listed_lab in existing))
     for row in [("LAB", "HOST", "ADDRESS", "IMAGE", "RELEASE", "STATE"), *rows]:
         echo("{:<12} {:<5} {:<15} {:<6} {:<{width}} {}".format(*row, width=release_width))
 
@@ -181,9 +188,9 @@ def ssh(name: str, host: str, command: tuple[str, ...]) -> None:
     if not shutil.which("ssh"):
         raise UsageError("ssh is not installed on this machine", fix="apt-get install openssh-client")
     user, _, machine = host.rpartition("@")
-    line = labs.find(name).ssh_command(machine, *command, user=user or "root")
+    ssh_argv = labs.find(name).ssh_command(machine, *command, user=user or "root")
     sys.stdout.flush()
-    os.execvp(line[0], line)
+    os.execvp(ssh_argv[0], ssh_argv)
 
 
 @lab.command()
@@ -281,7 +288,7 @@ def down(name: str, dry_run: bool) -> ExitCode:
 
 
 def _exists(name: str) -> bool:
-    return any(one.name == name for one in labs.labs())
+    return any(existing_lab.name == name for existing_lab in labs.labs())
 
 
 def _known(name: str, hosts: Sequence[str]) -> str:
@@ -289,8 +296,8 @@ def _known(name: str, hosts: Sequence[str]) -> str:
 
     Raises UsageError if the lab has no such host, so that a dry run fails as the real command would.
     """
-    known = labs.find(name)
-    return ", ".join(known.host(host).name for host in hosts)
+    named_lab = labs.find(name)
+    return ", ".join(named_lab.host(host).name for host in hosts)
 
 
 @contextmanager
@@ -311,26 +318,26 @@ def _progress() -> Iterator[Progress]:
         echo("\r\033[K", err=True, nl=False)
 
 
-def _described(one: labs.Lab) -> dict[str, Any]:
+def _described(shown_lab: labs.Lab) -> dict[str, Any]:
     """Return a lab and its hosts for the JSON or YAML output."""
     return {
-        "name": one.name,
-        "image": one.image,
-        "release": one.release,
-        "key": str(one.key),
+        "name": shown_lab.name,
+        "image": shown_lab.image,
+        "release": shown_lab.release,
+        "key": str(shown_lab.key),
         "hosts": [
             {
                 "name": host.name,
                 "address": host.address,
                 "running": host.running,
-                "cut_from": one.cuts().get(host.name, []),
+                "cut_from": shown_lab.cuts().get(host.name, []),
             }
-            for host in one.hosts
+            for host in shown_lab.hosts
         ],
     }
 
 
-def _state(one: labs.Lab, host: labs.LabHost) -> str:
+def _state(host_lab: labs.Lab, host: labs.LabHost) -> str:
     """Return whether a host is on or off, and from which hosts a network partition cuts it off."""
-    cut = one.cuts().get(host.name)
-    return ("on" if host.running else "off") + (f", cut from {', '.join(cut)}" if cut else "")
+    cut_from = host_lab.cuts().get(host.name)
+    return ("on" if host.running else "off") + (f", cut from {', '.join(cut_from)}" if cut_from else "")

@@ -151,7 +151,8 @@ def _show_restarts_of_successor(plan: Succession, cluster: Cluster) -> None:
     The new host has no services yet, and mesosctl cannot examine it until its SSH host key is trusted.
     """
     new, old = plan.new, plan.departure.host
-    if plan.host_keys and new.has(Role.AGENT) and cluster.proxy.configured and cluster.proxy.tools.docker:
+    is_unexamined_agent = plan.host_keys and new.has(Role.AGENT)
+    if is_unexamined_agent and cluster.proxy.configured and cluster.proxy.tools.docker:
         echo(f"  docker will restart on {new.name} for the proxy, if it already runs there")
     if not plan.departure.force:
         echo(

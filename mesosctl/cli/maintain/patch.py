@@ -124,7 +124,10 @@ def _plan_lines(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
         mark = " (canary)" if is_canary else ""
         yield f"  {click.style(turn.host.name, bold=True)}{mark}: {_work(turn)}"
         yield from (f"    {line}" for line in _effects(turn, cluster))
-    if (size := min(plan.batch_size, sum(not is_server(turn.host) for turn in plan.turns[1:]))) > 1:
+
+    # Servers are handled one at a time, so only the other hosts after the first can share a batch.
+    size = min(plan.batch_size, sum(not is_server(turn.host) for turn in plan.turns[1:]))
+    if size > 1:
         yield f"Up to {size} agents will be handled at a time, if the others have room for their tasks."
 
 
@@ -154,7 +157,7 @@ def _effects(turn: Turn, cluster: Cluster) -> Iterator[str]:
     if turn.host.has(Role.INGRESS) and len(cluster.with_role(Role.INGRESS)) == 1:
         yield f"the ingress {down} during the reboot, because no other host has that role"
 
-    for role, fewest in ((Role.ZOOKEEPER, 3), (Role.MASTER, 2), (Role.MARATHON, 2)):
-        if turn.host.has(role) and len(cluster.with_role(role)) < fewest:
+    for role, redundant_count in ((Role.ZOOKEEPER, 3), (Role.MASTER, 2), (Role.MARATHON, 2)):
+        if turn.host.has(role) and len(cluster.with_role(role)) < redundant_count:
             yield f"the role {role} has no redundancy: during the reboot, no task will be started or replaced"
             break

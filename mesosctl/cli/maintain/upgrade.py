@@ -166,13 +166,13 @@ def _show_versions(cluster: Cluster, plan: UpgradePlan) -> None:
     """
     if not plan.canaries:
         if not plan.report.failed:
-            present = {name: host.version or "no version" for name, host in plan.before.items()}
-            echo(f"All hosts are up to date: Mesos {versions_text(present)}", wrap=True)
+            version_by_host = {name: host.version or "no version" for name, host in plan.before.items()}
+            echo(f"All hosts are up to date: Mesos {versions_text(version_by_host)}", wrap=True)
         return
 
     resumes = any(host.upgrading for host in plan.before.values())
-    without_versions = "This continues an unfinished upgrade" if resumes else "Configuration only"
-    for line in [*versions.forward(cluster, plan.report, plan.before, plan.packages)] or [without_versions]:
+    fallback_line = "This continues an unfinished upgrade" if resumes else "Configuration only"
+    for line in [*versions.forward(cluster, plan.report, plan.before, plan.packages)] or [fallback_line]:
         echo(line, wrap=True)
 
     restarts: dict[str, list[str]] = {}
