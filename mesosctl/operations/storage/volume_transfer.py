@@ -1,4 +1,11 @@
-"""`volume export` and `volume import`: one persistent volume as a tar file, and back."""
+"""Implements `mesosctl volume export` and `volume import`: one persistent volume to a tar file, and back.
+
+A `Resident` is an instance of a Marathon app that has persistent volumes. It is *held* (kept stopped) while its volume
+is read or replaced. A *suspended* instance was left out when its app was scaled down, and keeps its volumes.
+
+A volume is an *orphan* if Marathon reserved it under a former framework id, so that no instance can get it any more.
+The *trash* is where agents keep the data of deleted and overwritten volumes.
+"""
 
 from __future__ import annotations
 
@@ -38,21 +45,25 @@ from mesosctl.shared.marathon_model.volume_names import volume_name_for
 
 @dataclass(frozen=True, slots=True)
 class VolumeChoice:
-    """A volume as the operator names it."""
+    """A volume as the operator specifies it on the command line."""
 
     owner: str
-    """An app or a pod, or a persistence id."""
+    """The id of an app or a pod, or the persistence id of a volume."""
     name: str = ""
-    """Which of an instance's volumes."""
+    """The name or container path of the volume, if an instance has several."""
 
     def among(self, volumes: Sequence[StoredVolume]) -> StoredVolume | None:
-        """None if the owner has no volume. Raises RefusedError unless exactly one of its volumes is meant."""
+        """Return the one of these volumes that is meant, or None if the owner has none among them.
+
+        Raises RefusedError, with a list of the candidates, if the owner has volumes but not exactly one matches.
+        """
         owned = [volume for volume in volumes if self.owner == volume.id or absolute(self.owner) == volume.app]
         named = [volume for volume in owned if not self.name or self._is_name_of(volume)]
         if len(named) == 1:
             return named[0]
         if not owned:
             return None
+
         choices = "".join(
             f"\n    {shlex.quote(volume.id)}  ({volume.container_path} on {volume.host})" for volume in named or owned
         )
@@ -62,7 +73,11 @@ class VolumeChoice:
         )
 
     def _is_name_of(self, volume: StoredVolume) -> bool:
-        """Agents know a volume with an absolute path only by the name that Marathon derives from it."""
+        """Return whether `name` refers to this volume.
+
+        Agents know a volume with an absolute container path only by the name that Marathon derives from that path, so
+        that name is tried too.
+        """
         return not {self.name, volume_name_for(self.name)}.isdisjoint((volume.container_path, volume_name(volume)))
 
 
@@ -70,24 +85,33 @@ class VolumeChoice:
 class ExportPlan(Plan):
     volume: StoredVolume
     instance: Resident | None
-    """It will be held stopped."""
+    """The instance that is kept stopped while the volume is read, if any."""
     is_live: bool
-    """A task may write to the volume while it is read."""
+    """Whether a task may write to the volume while it is read."""
     replaces: bool
-    """The file exists."""
+    """Whether the export overwrites an existing file."""
     copies_locally: bool
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Transferred(Outcome):
+    """The result of an export or an import."""
+
     volume: StoredVolume
     file: FileSummary
     disarmed: int = 0
+    """The number of device files that an import dropped, plus that of files whose set-ID bits it cleared."""
     pauses: Sequence[Pause] = ()
 
 
 @dataclass(kw_only=True)
 class ExportVolume(Operation[ExportPlan, Transferred]):
+    """The operation that writes a volume, or an entry of the trash, to a tar file or a stream.
+
+    With `stops`, the volume's instance is stopped for a consistent copy. With `copies_locally`, the volume is first
+    copied on its host, so that the instance can start again before the download.
+    """
+
     choice: VolumeChoice
     target: TarTarget
     stops: bool = True
@@ -97,15 +121,21 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
     when_interrupted = READING_INTERRUPTED
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        return ()  # Marathon lets only one client hold an instance
+        # No host needs to be locked, because Marathon lets only one client hold an instance.
+        return ()
 
     def plan(self, context: ClusterReader) -> ExportPlan:
+        """Find the volume and the instance to stop. Ask for confirmation only if an app stops or a file is
+        overwritten.
+        """
         replaces = self.target.replaces()
         users = VolumeUsers.ask(context, _holdings_even_of_stopped_agents(context))
         volume = self._volume(users)
+
         stops = self.stops and not volume.entry
         instance = users.instance_to_stop(volume, otherwise=NO_STOP) if stops else None
         interrupts = instance is not None and not instance.stopped
+
         return ExportPlan(
             question=f"Export the volume of {volume.app or volume.id}?" if interrupts or replaces else "",
             volume=volume,
@@ -131,9 +161,14 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
         return Transferred(volume=volume, file=file, pauses=reader.pauses)
 
     def _volume(self, users: VolumeUsers) -> StoredVolume:
+        """Return the trash entry or the volume that the operator has chosen. Raises RefusedError if there is none.
+
+        An orphan that no instance refers to is chosen only if nothing else matches.
+        """
         trash = (entry for agent in users.holdings for entry in agent.trash)
         volume = next((entry for entry in trash if entry.entry == self.choice.owner), None)
         volume = volume or self.choice.among(users.without_leftovers()) or self.choice.among(users.volumes())
+
         if volume is None:
             require_reports(users.holdings)
             if spare := self.choice.among(users.spares()):
@@ -147,24 +182,27 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
 class ImportPlan(Plan):
     app: str
     volume: StoredVolume | None
-    """None: the app gets a new one."""
+    """The volume to overwrite, or None if the app gets a new one."""
     instance: Resident | None = None
-    """It will be held stopped."""
+    """The instance that is kept stopped during the import, if any."""
     previous: str = ""
     """Where the volume's current contents will be set aside; "" for the trash."""
     size: int | None = None
-    """Of the new data. That of a pipe is unknown."""
+    """The size of the new data in bytes, or None if it comes from a pipe."""
     orphan: StoredVolume | None = None
-    """The orphaned volume that the new one stands in for. It stays on its agent."""
+    """The orphaned volume that the new one replaces. It stays on its agent."""
     stranded: Resident | None = None
-    """The instance that counts on the orphan. Another one will replace it."""
+    """The instance that still refers to the orphan. A new instance will replace it."""
     definition: Spec | None = None
-    """Of the app, if it gets a new volume."""
+    """The app's definition, if it gets a new volume."""
     endangered: Sequence[EndangeredEntry] = ()
+    """The entries of the trash that may be deleted to make room for the new data."""
 
 
 @dataclass(kw_only=True)
 class ImportVolume(Operation[ImportPlan, Transferred]):
+    """The operation that replaces a volume's contents with a tar file, creating the volume first if necessary."""
+
     choice: VolumeChoice
     source: TarSource
     meter: Meter = unmetered
@@ -174,9 +212,13 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         return ()
 
     def plan(self, context: ClusterReader) -> ImportPlan:
+        """Decide which volume gets the data, verify the file, and estimate which trash entries may have to make
+        room.
+        """
         users = VolumeUsers.ask(context, measured_holdings(context))
         by_id = next((volume for volume in users.volumes() if volume.id == self.choice.owner), None)
         volume = self.choice.among([by_id] if by_id else users.without_leftovers())
+
         if volume is None:
             plan = self._plan_first_volume(users, context)
         elif users.is_orphaned(volume):
@@ -189,16 +231,22 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         return replace(plan, endangered=fill_cost.estimate([_fill_of(plan, context)], users.holdings).endangered)
 
     def _plan_first_volume(self, users: VolumeUsers, context: ClusterReader) -> ImportPlan:
+        """Plan an import into an app that has no volume yet. Raises an error unless that is certain."""
         app = absolute(self.choice.owner)
         require_reports(users.holdings)
         if users.obstacle:
             raise users.obstacle
+
         if any(resident.app == app for resident in users.residents) or not context.is_whole:
             raise RefusedError(f"these agents have no volume of {app}", fix=f"mesosctl app show {app} says where it is")
         return ImportPlan(question=f"Import into {app}?", app=app, volume=None, definition=_resident_app(app, context))
 
     def _plan_successor(self, orphan: StoredVolume, users: VolumeUsers, context: ClusterReader) -> ImportPlan:
-        """No instance would get data that went into an orphan, so the app gets a new instance with new volumes."""
+        """Plan an import into an app whose volume is an orphan.
+
+        No instance would ever see data that went into the orphan, so the app gets a new instance with new volumes.
+        Raises RefusedError if Marathon cannot do that, or if the app has not been scaled to 0.
+        """
         app, stranded = orphan.app, users.owner(orphan)
         if users.obstacle:
             what = f"this volume of {app} is orphaned: Marathon has a new framework id, and no instance will get it"
@@ -207,6 +255,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         if stranded and not stranded.suspended:
             what = f"this volume of {app} is orphaned, and a new instance must not start before its data are there"
             raise RefusedError(what, where=orphan.host, fix=f"mesosctl app scale {app} 0, then run this again")
+
         return ImportPlan(
             question=f"Import into {app}?",
             app=app,
@@ -217,9 +266,12 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         )
 
     def _plan_existing(self, volume: StoredVolume, users: VolumeUsers, context: ClusterReader) -> ImportPlan:
+        """Plan an import that overwrites an existing volume."""
         previous = previous_place(context.cluster, volume)
-        if users.obstacle and not volume.disk and not previous:  # an earlier release of the bundled agent
+        # An earlier release of the bundled agent reports no disk, and cannot fill volumes.
+        if users.obstacle and not volume.disk and not previous:
             raise RefusedError("its agent cannot fill volumes", where=volume.host, fix=users.obstacle.fix)
+
         instance = users.instance_to_stop(volume)
         if volume.app and volume.framework_id:
             _require_taker(volume, users, context)
@@ -227,26 +279,30 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         return ImportPlan(question=question, app=volume.app, volume=volume, instance=instance, previous=previous)
 
     def apply(self, plan: ImportPlan, context: ClusterWriter) -> Transferred:
+        """Import the data, with the volume's instance stopped meanwhile, and wait until that is ready again."""
         if plan.volume is None:
             return self._fill_new(plan, context)
+
         pauses = Pauses(context)
         with pauses.stopped(plan.instance, [plan.volume]):
             transferred = self._fill(plan.volume, context)
             if plan.instance:
                 with context.apis() as apis:
                     Residents(apis.marathon).note_filled(plan.instance.id)
+
         way_back = f"are in {plan.previous}" if plan.previous else "come back with `mesosctl volume restore`"
         pauses.await_return(done=f"The data are imported; the previous ones {way_back}")
         return transferred
 
     def _fill_new(self, plan: ImportPlan, context: ClusterWriter) -> Transferred:
-        """Give the app a suspended instance, whose volumes it uses when it is scaled up."""
+        """Add a suspended instance to the app, and import into its new volume. The app uses it when it is scaled up."""
         app = plan.app
         choice = VolumeChoice(app, volume_name(plan.orphan)) if plan.orphan else self.choice
         context.events.say(f"Creating a volume for {app}")
         with context.apis() as apis:
             residents = Residents(apis.marathon, WAIT_SECONDS)
-            if plan.stranded and plan.stranded.site:  # first, or it would count against the app's constraints
+            # Remove the old instance first, or it would count against the app's constraints.
+            if plan.stranded and plan.stranded.site:
                 context.record_change(f"{plan.stranded.id} removed")
                 residents.give_up(plan.stranded.id, plan.stranded.site.host)
 
@@ -261,18 +317,23 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
                 return transferred
 
     def _fill(self, volume: StoredVolume, context: ClusterWriter) -> Transferred:
+        """Unpack the source into a volume, showing the progress."""
         size = self.source.summary.size if self.source.summary else 0
         try:
             with self.meter(volume.app or volume.id, size) as on_progress:
                 filled = fill_volume(context, volume, counted(self.source.chunks(), on_progress), size=size)
-        except RefusedError as error:  # the instance has been stopped for it, so something has changed
+        # A refusal would mean that nothing has changed, but the instance has already been stopped.
+        except RefusedError as error:
             raise MesosctlError(error.what, where=error.where, fix=f"the volume is unchanged; {error.fix}") from None
         assert self.source.summary
         return Transferred(volume=volume, file=self.source.summary, disarmed=filled.disarmed)
 
 
 def _fill_of(plan: ImportPlan, context: ClusterReader) -> Fill:
-    """Data from a pipe count as much as is reserved for their volume."""
+    """Return the size and the possible places of the planned import, for `fill_cost.estimate`.
+
+    The size of data from a pipe is unknown, so it is taken to be the size that is reserved for the volume.
+    """
     if plan.volume:
         return Fill(size=plan.size or _bytes(plan.volume.megabytes), volume_id=plan.volume.id)
 
@@ -282,6 +343,7 @@ def _fill_of(plan: ImportPlan, context: ClusterReader) -> Fill:
 
 
 def _largest_volume(definition: Spec) -> int:
+    """Return the size in bytes of the largest persistent volume in an app's or pod's definition."""
     written = definition_of(definition)
     return _bytes(max(defined_sizes(parse_pod(written) if is_pod(written) else parse_app(written)).values(), default=0))
 
@@ -291,7 +353,7 @@ def _bytes(megabytes: float | None) -> int:
 
 
 def _resident_app(app: str, context: ClusterReader) -> Spec:
-    """Return the definition of an app or a pod with a persistent volume. Raises RefusedError."""
+    """Return the definition of an app or a pod. Raises RefusedError if it is missing or has no persistent volume."""
     with context.apis() as apis:
         definitions = apis.marathon.definitions()
     for definition in definitions:
@@ -304,7 +366,10 @@ def _resident_app(app: str, context: ClusterReader) -> Spec:
 
 
 def _require_taker(volume: StoredVolume, users: VolumeUsers, context: ClusterReader) -> None:
-    """Raise RefusedError unless an instance will get this volume of a Marathon."""
+    """Raise RefusedError if no instance would use the imported data, or if the servers cannot tell.
+
+    That is the case if the cluster's Marathon has created the volume, but none of its instances has it any more.
+    """
     if users.orphans is None:
         what = f"cannot tell whether an instance of {volume.app} will get this volume: the servers do not answer"
         raise RefusedError(what, where=volume.host, fix="mesosctl start-cluster; mesosctl doctor says what is wrong")
@@ -319,7 +384,11 @@ def _require_taker(volume: StoredVolume, users: VolumeUsers, context: ClusterRea
 
 
 def _holdings_even_of_stopped_agents(context: ClusterReader) -> list[Holdings]:
-    """Data must be able to leave a host whose agent no longer starts, so its work directory is read instead."""
+    """Return the volumes and the trash of each selected agent, even of one that does not answer.
+
+    It must be possible to export data from a host whose agent no longer starts, so there the work directory is read
+    over SSH instead.
+    """
     holdings = {agent.host: agent for agent in measured_holdings(context)}
     if silent := [context.cluster.host(agent.host) for agent in holdings.values() if agent.error]:
         context.survey_hosts(silent)

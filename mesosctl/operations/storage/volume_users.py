@@ -1,4 +1,9 @@
-"""Finds the instance that uses a volume, and keeps it stopped while the volume is read or filled."""
+"""Finds the app instance that uses a persistent volume, and keeps it stopped while the volume is read or replaced.
+
+Two sources are combined. Each agent reports its tasks and volumes (`Holdings`). Marathon lists the instances that have
+persistent volumes (`Resident`), each with its *site*: the volumes that it uses. While volumes move to another agent,
+the unused ones are the *spare* site. A *hold* tells Marathon to keep an instance stopped, and states a reason.
+"""
 
 from __future__ import annotations
 
@@ -18,27 +23,28 @@ WAIT_SECONDS = 300.0
 """How long an instance may take to stop, and to be healthy again."""
 NO_STOP = "or add --no-stop, for a copy that may be inconsistent"
 UNFINISHED_RESTORE = "an unfinished `restore --app`"
-"""The reason of that command's holds. They never expire, and their volumes may be filled only in part."""
+"""The reason that `restore --app` gives for its holds. They never expire, as the volumes may be only half restored."""
 
 
 def finish_restore(app: str) -> str:
-    """The advice for an app that is held for `UNFINISHED_RESTORE`."""
+    """Return the advice for an app that is held for `UNFINISHED_RESTORE`."""
     return f"unless that still runs, repeat it with the same file: mesosctl restore FILE --app {app} --replace-volume"
 
 
 @dataclass(frozen=True, slots=True)
 class VolumeUsers:
-    """Who uses the volumes of some agents."""
+    """A snapshot of some agents' volumes and Marathon's instances, which answers who uses which volume."""
 
     holdings: Sequence[Holdings]
     residents: Sequence[Resident] = ()
     obstacle: MesosctlError | None = None
-    """Why Marathon cannot stop an instance."""
+    """The error with which Marathon failed to list its instances. If it is set, no instance can be stopped."""
     orphans: Collection[str] | None = None
-    """The ids of the volumes that Marathon reserved under a former framework id. None if the servers do not say."""
+    """The ids of the *orphans*: volumes that Marathon reserved under a former framework id. None if that is unknown."""
 
     @classmethod
     def ask(cls, context: ClusterReader, holdings: Sequence[Holdings]) -> VolumeUsers:
+        """Ask the master and Marathon about these agents' volumes. An error is not raised, but stored in `obstacle`."""
         orphans = None
         try:
             with context.apis() as apis:
@@ -49,40 +55,41 @@ class VolumeUsers:
             return cls(holdings, obstacle=error, orphans=orphans)
 
     def owner(self, volume: StoredVolume) -> Resident | None:
-        """The instance that counts on this volume, whether or not it can get it."""
+        """Return the instance whose site has this volume, even if the volume is an orphan that it cannot use."""
         sites = ((resident, resident.site) for resident in self.residents if resident.site)
         return next((resident for resident, site in sites if volume.id in (own.id for own in site.volumes)), None)
 
     def lacks_volumes(self, resident: Resident) -> bool:
-        """Whether an instance has volumes, and no agent reports any of them, as when its host is down."""
+        """Return whether an instance has volumes of which no agent reports any, as when its host is down."""
         reported = {volume.id for agent in self.holdings for volume in agent.volumes}
         return resident.site is not None and reported.isdisjoint(volume.id for volume in resident.site.volumes)
 
     def being_restored(self) -> set[str]:
-        """The apps and pods whose volumes a `restore --app` has not finished filling."""
+        """Return the ids of the apps and pods whose volumes a `restore --app` has not finished restoring."""
         return {resident.app for resident in self.residents if resident.held_for == UNFINISHED_RESTORE}
 
     def is_orphaned(self, volume: StoredVolume) -> bool:
         return volume.id in (self.orphans or ())
 
     def without_leftovers(self) -> list[StoredVolume]:
-        """The live volumes, without the orphans that no instance counts on any more."""
+        """Return the result of `list_valid_volumes`, without the orphans that no instance refers to any more."""
         return [volume for volume in self.volumes() if not self.is_orphaned(volume) or self.owner(volume)]
 
     def volumes(self) -> list[StoredVolume]:
-        """The live volumes, without the other ends of moves: those are incomplete, or out of date."""
+        """Return the agents' volumes, except those of spare sites, which are incomplete or out of date."""
         spares = self.spares()
         return [volume for agent in self.holdings for volume in agent.volumes if volume not in spares]
 
     def spares(self) -> list[StoredVolume]:
-        """The ends of moves that their instances do not use."""
+        """Return the volumes of spare sites: the new copy of an unfinished move, or the original after the switch."""
         ids = {volume.id for resident in self.residents if resident.spare for volume in resident.spare.volumes}
         return [volume for agent in self.holdings for volume in agent.volumes if volume.id in ids]
 
     def instance_to_stop(self, volume: StoredVolume, *, otherwise: str = "") -> Resident | None:
-        """The instance that has this volume; None if nothing uses it and Marathon knows of none.
+        """Return the instance to stop before a volume is read or replaced, or None if it has none and is unused.
 
-        Raises RefusedError if its user cannot be stopped. `otherwise` is what the operator can do instead.
+        Raises RefusedError if another command holds the instance, or if a task that Marathon cannot stop uses the
+        volume. `otherwise` is an alternative for the operator, which is added to the error's advice.
         """
         if resident := self.owner(volume):
             if resident.held_for:
@@ -93,6 +100,7 @@ class VolumeUsers:
                     fixes = ("wait for that command, then run this again", otherwise)
                 raise RefusedError(what, where=volume.host, fix="\n  ".join(filter(None, fixes)))
             return resident
+
         if self.is_in_use(volume):
             reason = self.obstacle.what if self.obstacle else "Marathon does not know its task"
             stop = f"stop it first: mesosctl app scale {volume.app} 0" if volume.app else "stop its task first"
@@ -104,12 +112,18 @@ class VolumeUsers:
         return None
 
     def needs_stop(self, volume: StoredVolume) -> bool:
-        """Whether a consistent copy interrupts anything. An instance between two tasks would be kept from starting."""
+        """Return whether making a consistent copy of the volume would interrupt an app.
+
+        That includes an instance that is between two tasks, because it would be kept from starting.
+        """
         owner = self.owner(volume)
         return not (owner.suspended and owner.stopped) if owner else self.is_in_use(volume)
 
     def is_in_use(self, volume: StoredVolume) -> bool:
-        """Agents that give no details name only their tasks, of which any of the same app may use it."""
+        """Return whether a task may be using the volume.
+
+        Some agents report no details about volumes, only their tasks. Then any task of the same app counts.
+        """
         if volume.disk:
             return bool(volume.used_by)
         tasks = (task for agent in self.holdings if agent.host == volume.host for task in agent.tasks)
@@ -117,13 +131,13 @@ class VolumeUsers:
 
 
 class InstanceNotBack(MesosctlError):
-    """An instance that was in service has not returned from its pause, or has failed, so no other may be stopped."""
+    """An instance has failed or not become ready after its pause, so no other instance may be stopped."""
 
 
 class Pauses:
-    """Stops instances for a while. Each returns to its previous state, even if this process is killed.
+    """Stops instances temporarily. Each returns to its previous state, even if this process is killed.
 
-    Only one is missing at a time, whichever apps they belong to: different apps may be members of one database.
+    Only one instance is down at a time, even across apps, because different apps may be members of one database.
     """
 
     def __init__(self, context: ClusterWriter) -> None:
@@ -133,9 +147,10 @@ class Pauses:
 
     @contextmanager
     def stopped(self, instance: Resident | None, volumes: Sequence[StoredVolume]) -> Iterator[None]:
-        """Keep the instance that has these volumes stopped during the block.
+        """Keep the instance that has these volumes stopped during the block. Does nothing if `instance` is None.
 
-        Raises InstanceNotBack, and stops nothing, if the one that was stopped before does not become ready.
+        It first waits for the instance that was stopped before. If that does not become ready, it raises
+        InstanceNotBack and stops nothing.
         """
         if instance is None:
             yield
@@ -161,7 +176,10 @@ class Pauses:
             self._returning.append(instance)
 
     def await_return(self, *, done: str = "") -> None:
-        """Wait until the stopped instances are ready again. Raises InstanceNotBack, which says what is `done`."""
+        """Wait until the stopped instances are ready again.
+
+        Raises InstanceNotBack otherwise. Its advice includes `done`, which says what has been achieved.
+        """
         while self._returning:
             instance = self._returning[0]
             try:

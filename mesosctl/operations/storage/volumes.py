@@ -1,4 +1,9 @@
-"""`volume restore` and `volume purge`: take destroyed persistent volumes out of the agents' trash."""
+"""Implements `mesosctl volume restore` and `volume purge`, which recover or delete data in the agents' trash.
+
+When a persistent volume is destroyed, an agent of the bundled runtime keeps its data for a while, as an *entry* of its
+*trash*. An entry can be restored into an existing volume on the same disk. It can also be given a *claim*: a prefix of
+persistence ids, so that the next matching volume on that disk starts with the entry's data.
+"""
 
 from __future__ import annotations
 
@@ -21,33 +26,44 @@ LIST = "mesosctl volume list shows the trash"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class VolumeRestoration(Plan):
+    """The plan of `volume restore`."""
+
     entry: StoredVolume
     volume: StoredVolume | None
-    """The volume that gets the data. None: the next one whose id begins with `claim`."""
+    """The volume that gets the data, or None for the next new volume whose id begins with `claim`."""
     claim: str = ""
     app: str = ""
     """The app or pod that gets the data; "" for another framework."""
     unclaimed: Sequence[StoredVolume] = ()
-    """Entries that were waiting for the same volume."""
+    """Other entries on the same disk that have had the same claim so far."""
 
 
 @dataclass(kw_only=True)
 class RestoreVolume(Operation[VolumeRestoration, Outcome]):
+    """The operation that restores an entry of the trash into a volume.
+
+    `replace` allows it to overwrite a volume that has data. `next_volume` claims the app's next volume, even if it has
+    one now.
+    """
+
     name: str
-    """The id of an entry, or an app with one entry."""
+    """The id of an entry, or of an app that has exactly one entry."""
     to: str = ""
-    """An app or a persistence id; "" for the app that the entry belonged to."""
+    """The app or the persistence id that gets the data, or "" for the app that the entry belonged to."""
     replace: bool = False
     next_volume: bool = False
     action = "volume restore"
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        return ()  # the agent checks and changes a volume in one step
+        # No host needs to be locked, because the agent checks and changes a volume in one step.
+        return ()
 
     def plan(self, context: ClusterReader) -> VolumeRestoration:
+        """Find the entry and the volume that gets its data. If there is no such volume yet, plan a claim."""
         _require_trash(context.cluster)
         holdings = measured_holdings(context)
         entry = self._entry(holdings)
+
         live = [volume for agent in holdings for volume in agent.volumes]
         named = [volume for volume in live if volume.id == (self.to or entry.id)]
         if named:
@@ -56,6 +72,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             app = absolute(self.to)
         else:
             app = entry.app
+
         candidates = named or [volume for volume in live if app and volume.app == app]
         if self.next_volume or not candidates:
             return self._claim(entry, app, holdings)
@@ -75,6 +92,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         return Outcome()
 
     def _entry(self, holdings: Sequence[Holdings]) -> StoredVolume:
+        """Return the entry that `name` refers to. Raises RefusedError if there are several."""
         entries = entries_named(self.name, holdings)
         if len(entries) > 1:
             choices = ", ".join(f"{entry.entry} ({entry.container_path} on {entry.host})" for entry in entries)
@@ -84,7 +102,11 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         return entries[0]
 
     def _claim(self, entry: StoredVolume, app: str, holdings: Sequence[Holdings]) -> VolumeRestoration:
-        """Marathon gives each volume a new id. Of another framework, the same id is expected again."""
+        """Plan to give the entry's data to a volume that will be created later.
+
+        Marathon gives each volume a new id, so the claim is the prefix `APP#NAME#`. Another framework is expected to
+        use the same id again.
+        """
         if entry.app and app and "#" not in app:
             claim = f"{id_prefix(app)}{volume_name(entry)}#"
         elif self.to:
@@ -93,6 +115,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             )
         else:
             claim = entry.id
+
         others = [other for agent in holdings for other in agent.trash if other != entry and other.claim == claim]
         return VolumeRestoration(
             pending=entry.claim != claim,
@@ -105,15 +128,20 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         )
 
     def _volume(self, entry: StoredVolume, candidates: Sequence[StoredVolume]) -> StoredVolume:
-        """Choose among the volumes of the app: the one with the entry's name, on the entry's disk."""
+        """Return the candidate on the entry's disk, preferring those with the entry's volume name.
+
+        Raises RefusedError if there are several, or none, because an agent cannot restore data to another disk.
+        """
         namesakes = [volume for volume in candidates if volume_name(volume) == volume_name(entry)] or candidates
         nearby = [volume for volume in namesakes if (volume.host, volume.disk) == (entry.host, entry.disk)]
+
         if len(nearby) > 1:
             raise RefusedError(
                 f"{nearby[0].app} has {len(nearby)} volumes there",
                 where=entry.host,
                 fix="name one:" + "".join(f"\n    --to {shlex.quote(volume.id)}" for volume in nearby),
             )
+
         if not nearby:
             owner, hosts = namesakes[0].app or namesakes[0].id, sorted({volume.host for volume in namesakes})
             place = "on another disk" if entry.host in hosts else f"on {host_list(hosts, 60)}"
@@ -126,10 +154,12 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         return nearby[0]
 
     def _refuse_harm(self, entry: StoredVolume, volume: StoredVolume) -> None:
+        """Raise RefusedError if the volume is in use, or if it has data and --replace was not given."""
         owner = volume.app or volume.id
         lacks_consent = not volume.empty and not self.replace
         fate = f"will then go to the trash{volume.trash_caveat()}" if volume.trash_keeps() else TOO_FULL
         consent = f"add --replace; its current data {fate}"
+
         if volume.used_by:
             stop = f"mesosctl app scale {owner} 0" if volume.app else "kill it"
             also = f"\n  It is not empty, so also {consent}" if lacks_consent else ""
@@ -149,8 +179,10 @@ class PurgePlan(Plan):
 
 @dataclass
 class PurgeVolumes(Operation[PurgePlan, Outcome]):
+    """The operation that permanently deletes entries of the trash."""
+
     names: Sequence[str]
-    """Ids of entries, and apps. Empty for the whole trash of the selected hosts."""
+    """The ids of entries or of apps. If it is empty, the whole trash of the selected hosts is deleted."""
     action = "volume purge"
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
@@ -184,26 +216,31 @@ def _require_trash(cluster: Cluster) -> None:
 
 
 def entries_named(name: str, holdings: Sequence[Holdings]) -> list[StoredVolume]:
-    """The entry with this id, or else all entries of this app. Raises MesosctlError if there is none."""
+    """Return the trash entry with this id, or else all entries of the app or the persistence id with this name.
+
+    Raises MesosctlError if there is none.
+    """
     trash = [entry for agent in holdings for entry in agent.trash]
     if by_id := [entry for entry in trash if entry.entry == name]:
         return by_id
+
     require_reports(holdings)
     if of_app := [entry for entry in trash if entry.id == name or entry.app == absolute(name)]:
         return of_app
+
     keeps = any(agent.retention for agent in holdings)
     fix = LIST if keeps else "the agents keep no destroyed volumes; set `volume_retention: 7days` for the future"
     raise MesosctlError(f"the trash has no entry {name}, and no volume of an app {absolute(name)}", fix=fix)
 
 
 def measured_holdings(context: ClusterReader) -> list[Holdings]:
-    """What the selected agents hold."""
+    """Return the tasks, volumes and trash of each selected agent, with the disk space that they use."""
     with context.apis() as apis:
         return apis.trash().holdings([host for host in context.limit.hosts if host.has(Role.AGENT)], measure=True)
 
 
 def require_reports(holdings: Sequence[Holdings]) -> None:
-    """Raise MesosctlError if an agent is silent: it may hold anything."""
+    """Raise MesosctlError if an agent has not answered, because it might have any volume."""
     if silent := [agent for agent in holdings if agent.error]:
         assert silent[0].error
         raise MesosctlError(
@@ -214,5 +251,8 @@ def require_reports(holdings: Sequence[Holdings]) -> None:
 
 
 def volume_name(volume: StoredVolume) -> str:
-    """What tells the volumes of one instance apart."""
+    """Return the name that tells the volumes of one instance apart.
+
+    That is NAME in Marathon's persistence id `APP#NAME#UUID`, or the container path for another framework.
+    """
     return volume.id.partition("#")[2].rpartition("#")[0] if volume.app else volume.container_path

@@ -1,6 +1,12 @@
-"""Another version of Mesos, ZooKeeper and Marathon on all hosts, and the way back.
+"""Upgrades Mesos, ZooKeeper and Marathon on all hosts, and rolls an upgrade back.
 
-`forward` has the operations `upgrade` and `upgrade --finalize`, `back` has `rollback`, and `canary` tries a version on
-a few hosts first. `implicit` is the upgrade that a `bootstrap` makes. `steps` has the steps of all of them, `choice`
-the versions to install, and `package_versions` the OS packages.
+During an upgrade, each host keeps the files of its previous version. They stay until the upgrade is rolled back, or is
+*finalized*, which deletes them.
+
+- `forward.py` has the operations `upgrade` and `upgrade --finalize`, and `back.py` has `rollback`.
+- `implicit.py` plans the upgrade that a `bootstrap` makes when it finds another version on the hosts.
+- `canary.py` tries the new version on a few hosts first.
+- `steps.py` has the steps that all of these run.
+- `choice.py` interprets `upgrade --to`, and `package_versions.py` finds the versions of the OS packages.
+- `features.py` and `new_fields.py` find out what would stop working after a rollback.
 """

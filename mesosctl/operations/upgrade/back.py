@@ -1,4 +1,9 @@
-"""`rollback`: returns to the version from before the last upgrade."""
+"""Implements `mesosctl rollback`, which returns the hosts to the version that they ran before the last upgrade.
+
+The steps themselves are in `steps.py`. Most of this module finds *losses*: features that the cluster uses and the
+previous version does not have, so that the plan can warn about them. Throughout, `lacks` is the set of features that
+the previous version is missing, by their names in `mesosctl/shared/features.txt`.
+"""
 
 from __future__ import annotations
 
@@ -28,19 +33,24 @@ from mesosctl.tasks.status import HostStatus
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RollbackPlan(Plan):
     former: upgrade.Former
+    """What the hosts have kept of the previous version."""
     hosts: Sequence[Host] = ()
-    """Those that were upgraded, and those that did not answer."""
+    """The hosts to roll back: those that were upgraded, and those that did not answer."""
     before: Mapping[str, HostStatus] = field(default_factory=dict)
+    """The status of each host that answered, before the rollback."""
     losses: Sequence[str] = ()
-    """Features in use that the previous version lacks, and credentials that it does not have."""
+    """Warnings about features in use that the previous version lacks, and about credentials that will be reverted."""
     named: Collection[str] = ()
-    """The apps, pods and jobs in them."""
+    """The ids of the apps, pods and jobs that use such a feature."""
 
 
 class Rollback(Operation[RollbackPlan, Outcome]):
     action = "rollback"
 
     def plan(self, context: ClusterReader) -> RollbackPlan:
+        """Plan the rollback of the upgraded hosts. Raises RefusedError if there is no upgrade, or it cannot be
+        undone.
+        """
         with context.open_run() as run:
             former = upgrade.former(run)
         before, asked = canary.statuses(context)
@@ -51,6 +61,7 @@ class Rollback(Operation[RollbackPlan, Outcome]):
                 "there is no upgrade to roll back",
                 fix="`mesosctl audit` shows whether the last one was finalized or already rolled back",
             )
+
         upgrade.refuse_rollback(former)
         hosts = [host for host in context.limit.hosts if host.name in former.releases or host.name not in before]
         cluster = context.cluster
@@ -70,28 +81,32 @@ class Rollback(Operation[RollbackPlan, Outcome]):
 
 
 def _lost_components(cluster: Cluster, lacks: Collection[str]) -> list[Component]:
-    """The cluster's components that the previous version does not have."""
+    """Return the components that the cluster runs and the previous version does not have."""
     return [component for component in COMPONENTS if component.role in lacks and cluster.with_role(component.role)]
 
 
 def _steps(cluster: Cluster, former: upgrade.Former, statuses: Mapping[str, HostStatus]) -> list[Step]:
+    """Return the steps that first stop the components which the previous version lacks, and then roll back the rest."""
     lost = _lost_components(cluster, former.lacks)
     lost_services = {component.service for component in lost}
     running = upgrade.meant_to_run(list(statuses.values()))
     remaining = {name: services - lost_services for name, services in running.items()}
+
     steps = upgrade.rollback_steps(remaining, former.packages)
-    if cluster.users and "users" not in former.lacks:  # the restored files may have a user who was removed since
+    # Apply the current users again, because the restored files may contain a user who has been removed since.
+    if cluster.users and "users" not in former.lacks:
         steps.insert(1, USERS_STEP)
     return [*map(stop_step, reversed(lost)), *steps]
 
 
 def _lost_by_apps(context: ClusterReader, lacks: Collection[str]) -> tuple[list[str], set[str]]:
-    """What apps, pods and jobs use and the previous version lacks, and the ids of those."""
+    """Return warnings about apps, pods and jobs that use what the previous version lacks, and the ids of those."""
     cluster = context.cluster
     if not (new_fields.could_lose(lacks) and cluster.with_role(Role.MARATHON)):
         return [], set()
     apps = listing.as_surveyed(context, without=(), with_jobs=True)
-    if not apps:  # a rollback must also work while Marathon is down
+    # Only warn, because a rollback must also work while Marathon is down.
+    if not apps:
         return ["cannot check whether apps and jobs use what the previous version lacks"], set()
 
     keeps_names = Role.NAMES not in lacks and bool(cluster.with_role(Role.NAMES))
@@ -103,22 +118,25 @@ def _lost_by_apps(context: ClusterReader, lacks: Collection[str]) -> tuple[list[
 
 
 def _unfinished_volume_changes(context: ClusterReader, lacks: Collection[str]) -> list[str]:
+    """Return warnings about volumes that are being moved or resized, which the previous version could not finish."""
     try:
         with context.apis() as apis:
             residents = Residents(apis.marathon).list()
     except ResidentsUnsupported:
-        return []  # an interrupted rollback has reached Marathon already
+        # An interrupted rollback has already returned Marathon to the previous version.
+        return []
     except MesosctlError as error:
         return [f"cannot check whether volumes are being moved, filled or enlarged: {error.what}"]
     return list(map(str, new_fields.unfinished_changes(residents, lacks)))
 
 
 def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
-    """What the inventory declares, and the previous version lacks."""
+    """Yield a warning for each setting of the inventory that the previous version does not support."""
     if "users" in lacks:
         yield from _lost_accounts(cluster)
     for component in _lost_components(cluster, lacks):
         yield component.rollback_loss(cluster)
+
     if "ingress_policy" in lacks and "ingress" not in lacks and cluster.with_role(Role.INGRESS):
         yield from _lost_policy(cluster.settings(Ingress))
     if "alerts" in lacks and cluster.settings(Monitoring).alerts.has_receivers:
@@ -128,10 +146,12 @@ def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
         )
     elif "serving" in lacks and cluster.with_role(Role.MONITORING) and cluster.with_role(Role.INGRESS):
         yield "the previous version lacks the metrics for the alerts AppNotServed and CertificateOrderFailed"
+
     if "secrets" in lacks and cluster.marathon.secrets:
         yield f"the previous version has no secrets with {cluster.mesos_kind.value}: tasks that need one will not start"
     if "container_proxy" in lacks and cluster.proxy.tools.containers:
         yield "the previous version lacks proxy.tools.containers: new Docker tasks will not get the proxy"
+
     if "task_limits" in lacks and cluster.tasks != TaskLimits():
         yield (
             "the previous version lacks the inventory's `tasks`: it will not limit memory, rotate logs or remove "
@@ -145,7 +165,10 @@ def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
 
 
 def _undone_credentials(principals: Collection[str]) -> Iterator[str]:
-    # An upgrade itself moves the agents' shared credential out of that file.
+    """Yield a warning that the rollback reverts the credentials of these principals, which changed after the
+    upgrade.
+    """
+    # The agents' shared credential does not count, because the upgrade itself removes it from the masters' file.
     if names := sorted(set(principals) - {AGENT}):
         yield (
             f"the credentials of {host_list(names, 60)} have changed since the upgrade, and will be as before: "
@@ -155,6 +178,7 @@ def _undone_credentials(principals: Collection[str]) -> Iterator[str]:
 
 
 def _lost_policy(ingress: Ingress) -> Iterator[str]:
+    """Yield warnings about the ingress settings in use, for a version without the feature `ingress_policy`."""
     if ingress.private_ports:
         yield "the previous version lacks ingress.private_ports: the service ports that it closes will be public again"
     in_use = {
@@ -167,6 +191,7 @@ def _lost_policy(ingress: Ingress) -> Iterator[str]:
 
 
 def _lost_accounts(cluster: Cluster) -> Iterator[str]:
+    """Yield warnings about users, registry logins and the tasks' account, for a version without the feature `users`."""
     if names := [user.name for user in cluster.users if user.is_active]:
         yield (
             f"the previous version has no users: {host_list(names, 60)} will be unable to log in until the next upgrade"
@@ -180,6 +205,7 @@ def _lost_accounts(cluster: Cluster) -> Iterator[str]:
 
 
 def _lost_protections(cluster: Cluster) -> Iterator[str]:
+    """Yield a warning about the hardening and the limits in use, for a version without the feature `limits`."""
     in_use = {
         "hardening.no_new_privileges": cluster.hardening.no_new_privileges,
         "hardening.private_directories": cluster.hardening.private_directories,
@@ -193,5 +219,6 @@ def _lost_protections(cluster: Cluster) -> Iterator[str]:
 
 
 def _without_effect(in_use: Mapping[str, object]) -> Iterator[str]:
+    """Yield one warning that lists the inventory keys whose value in `in_use` is set, if there are any."""
     if keys := [key for key, value in in_use.items() if value]:
         yield f"the previous version lacks {', '.join(keys)}: they will have no effect until the next upgrade"

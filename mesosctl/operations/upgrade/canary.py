@@ -1,4 +1,8 @@
-"""Installs a new version on the canaries first, and rolls them back if their services do not return to work."""
+"""Rolls out an upgrade: first to a few hosts, the *canaries*, and to all others only if the canaries still work.
+
+If a canary fails, or a service that worked there before does not recover, the canaries are rolled back automatically.
+Both `upgrade` and a `bootstrap` that changes the version use this.
+"""
 
 from __future__ import annotations
 
@@ -17,16 +21,18 @@ from mesosctl.support.text import host_list
 from mesosctl.tasks.status import HostStatus
 
 SETTLE = 180
-"""Seconds until the services of an upgraded host do the same work as before. Leaders may change meanwhile."""
+"""Seconds that the services of an upgraded host get to work again. Leaders may change meanwhile."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CanaryFailure:
+    """The state of the cluster after the canaries have failed, and their rollback has been attempted."""
+
     canaries: Sequence[str]
     not_restored: Sequence[str]
-    """Those of them whose rollback failed."""
+    """The canaries whose rollback failed."""
     ahead: Sequence[str]
-    """Other hosts on which an earlier run began to upgrade."""
+    """Other hosts that an earlier run has begun to upgrade, and that were not rolled back."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,7 +42,7 @@ class Upgraded(Outcome):
 
 
 def statuses(context: ClusterReader) -> tuple[dict[str, HostStatus], Report]:
-    """The status of the selected hosts that answer, and the run that asked them."""
+    """Return the status of each selected host that answers, by name, and the report of the run that asked them."""
     with context.open_run() as run:
         cluster = status.gather(run)
     return {host.host: host for host in cluster.hosts if run.is_alive(host.host)}, run.report
@@ -50,7 +56,11 @@ def roll_out(
     *,
     implicit: bool = False,
 ) -> Upgraded:
-    """Take the canaries through the steps, and if they work afterwards, all selected hosts."""
+    """Apply the upgrade's steps to the canaries, and if they work afterwards, to all selected hosts.
+
+    `before` is each host's status before the upgrade. Failed canaries are rolled back, but interrupted ones are not. If
+    all hosts succeed, they are marked as upgraded, and `implicit` records that `bootstrap` did it.
+    """
     report = None
     if canaries:
         report = context.on(*canaries).apply_steps(steps, diff=context.diff)
@@ -59,9 +69,11 @@ def roll_out(
             return Upgraded(report=report)
         if report.failed:
             return Upgraded(report=report, canary_failure=_roll_back(context, before, canaries))
+
     if not report or len(canaries) < len(context.limit.hosts):
         rest = context.apply_steps(steps, diff=context.diff)
         report = with_canaries(rest, report) if report else rest
+
     if not report.failed:
         with context.open_writing_run(release_locks=True) as run:
             upgrade.mark_complete(run, implicit=implicit)
@@ -69,20 +81,29 @@ def roll_out(
 
 
 def finalize_earlier(context: ClusterWriter) -> None:
-    """Delete what the rollback of an earlier upgrade needs. The next run reports the hosts that fail."""
+    """Finalize an earlier upgrade, by deleting the files that its rollback would need.
+
+    Hosts that fail here are not reported, because the run that follows will report them.
+    """
     if context.apply_steps(upgrade.finalize_steps()).interrupted:
         raise KeyboardInterrupt
 
 
 def with_canaries(report: Report, trial: Report) -> Report:
-    """The report of all hosts, with the changes of the canaries: by now they had nothing left to change."""
+    """Return the report of the run on all hosts, with the canaries' results taken from their own run, `canary_report`.
+
+    In the later run, the canaries had nothing left to change.
+    """
     idle = {name for name, host in report.hosts.items() if not host.failure and not host.count(Status.CHANGED)}
     hosts = report.hosts | {name: host for name, host in trial.hosts.items() if name in idle}
     return replace(report, hosts=hosts, seconds=trial.seconds + report.seconds)
 
 
 def _judge(context: ClusterReader, report: Report, before: Mapping[str, HostStatus], canaries: Sequence[Host]) -> None:
-    """Add to the report which hosts have services that did their work before the upgrade, and no longer do."""
+    """Wait for the canaries' services to work again, and mark a canary as failed in the report if they do not.
+
+    Only services that worked before the upgrade count. Nothing is checked if the report has a failure already.
+    """
     idle: dict[str, Sequence[str]] = {}
 
     def have_recovered() -> bool:
@@ -101,12 +122,15 @@ def _judge(context: ClusterReader, report: Report, before: Mapping[str, HostStat
 
 
 def _roll_back(context: ClusterWriter, before: Mapping[str, HostStatus], canaries: Sequence[Host]) -> CanaryFailure:
+    """Roll the canaries back to the previous version, and return how that went."""
     names = [host.name for host in canaries]
     context.events.say(f"\nThe upgrade of {host_list(names, 60)} failed; rolling back to the previous version")
+
     with context.open_run() as run:
         former = upgrade.former(run)
     steps = upgrade.rollback_steps(upgrade.meant_to_run(list(before.values())), former.packages)
     restored = replace(context, action="rollback").on(*canaries).apply_steps(steps)
+
     return CanaryFailure(
         canaries=names,
         not_restored=names if restored.interrupted else list(restored.failures),

@@ -1,4 +1,9 @@
-"""The versions that `upgrade --to` chooses from the hosts' package sources, and what blocks them."""
+"""Interprets `mesosctl upgrade --to VERSION`, and checks that the hosts' package repositories can provide it.
+
+The option chooses a version only for software that comes from OS packages. If the version is fixed elsewhere (by a
+tarball or a pinned package in the inventory, or by mesosctl's own runtime), `--to` must agree with that. A *part* is
+`mesos` or `zookeeper`.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +22,10 @@ MESOS, ZOOKEEPER = "mesos", "zookeeper"
 
 
 def chosen(cluster: Cluster, words: Sequence[str]) -> dict[str, str]:
-    """The versions that the hosts' package sources shall give, by `mesos` and `zookeeper`, from the words of `--to`.
+    """Parse the values of `--to`, and return the version to get from package repositories for each part.
 
-    Raises UsageError, which says what to edit, if something else names another version.
+    A value is `VERSION` (of Mesos), `mesos=VERSION` or `zookeeper=VERSION`. A part whose version is fixed elsewhere is
+    left out. If that is a different version, UsageError is raised, and says what to edit.
     """
     versions: dict[str, str] = {}
     for word in words:
@@ -29,8 +35,10 @@ def chosen(cluster: Cluster, words: Sequence[str]) -> dict[str, str]:
                 f"--to {word} is not a version", fix="specify a version of Mesos, such as 1.11.0, or zookeeper=VERSION"
             )
         versions[part or MESOS] = version
+
     if MESOS in versions and not _chooses_mesos(cluster, versions[MESOS]):
         del versions[MESOS]
+
     tarball = cluster.zookeeper.tarball
     if ZOOKEEPER in versions and tarball:
         name = tarball.location.rpartition("/")[2]
@@ -44,8 +52,11 @@ def chosen(cluster: Cluster, words: Sequence[str]) -> dict[str, str]:
 
 
 def _chooses_mesos(cluster: Cluster, version: str) -> bool:
-    """Whether a version of Mesos is to be looked for in package sources; False if it is the one that is installed
-    anyway."""
+    """Return whether this version of Mesos has to be chosen from the package repositories.
+
+    Return False if the inventory or mesosctl itself already fixes that version. Raises UsageError if it fixes another
+    one, or if mesosctl does not install Mesos at all.
+    """
     source = cluster.distribution
     if source == "bundled":
         if version != __version__:
@@ -54,6 +65,7 @@ def _chooses_mesos(cluster: Cluster, version: str) -> bool:
                 fix=f"install mesosctl {version} on this machine, and run its `upgrade`",
             )
         return False
+
     if isinstance(source, MesosPackages):
         pinned = [word for word in source.packages if any(named(word, manager)[1] for manager in ("apt", "dnf"))]
         if pinned and not any(names(word, version) for word in pinned):
@@ -62,6 +74,7 @@ def _chooses_mesos(cluster: Cluster, version: str) -> bool:
                 fix="set that version in distribution.packages, or remove it there, so that --to applies",
             )
         return not pinned
+
     if not isinstance(source, MesosTarball):
         raise UsageError(
             "mesosctl does not install Mesos on these hosts (distribution: preinstalled)",
@@ -76,12 +89,12 @@ def _chooses_mesos(cluster: Cluster, version: str) -> bool:
 
 
 def names(text: str, version: str) -> bool:
-    """Whether a text has this version, or one that begins with it: `mesos-1.11.0-el9` has 1.11, and not 1.1."""
+    """Return whether a text contains this version, or a more specific one: `mesos-1.11.0-el9` has 1.11, but not 1.1."""
     return bool(re.search(rf"(?<![\d.]){re.escape(version)}(?!\d)", text))
 
 
 def refuse(packages: Versions, asked: Mapping[str, str]) -> None:
-    """Raise RefusedError if a version cannot be had, or not without changing other packages."""
+    """Raise RefusedError if a requested version is not available, or if installing it would change other packages."""
     for part, version in asked.items():
         _refuse_unless_offered(packages, part, version)
     for name, host in packages.items():
@@ -95,7 +108,7 @@ def refuse(packages: Versions, asked: Mapping[str, str]) -> None:
 
 
 def notes(packages: Versions) -> dict[str, list[str]]:
-    """What operators should know before they agree, with the hosts that it concerns."""
+    """Return the warnings to show before the operator confirms, each with the names of the hosts that it concerns."""
     grouped: dict[str, list[str]] = {}
     for name, host in packages.items():
         told = [
@@ -111,15 +124,19 @@ def notes(packages: Versions) -> dict[str, list[str]]:
 
 
 def _refuse_unless_offered(packages: Versions, part: str, version: str) -> None:
+    """Raise RefusedError unless every host that gets this part from a package can get the requested version."""
     of_part = {
         name: [package for package in host.versions if _part(package) == part] for name, host in packages.items()
     }
     by_host = {name: versions for name, versions in of_part.items() if versions}
     if not by_host and (part, version) == (ZOOKEEPER, PINNED_VERSION):
-        return  # systems without a package get that release anyway
+        # Systems without a ZooKeeper package get this release anyway, as a tarball.
+        return
+
     lacking = [name for name, versions in by_host.items() if not any(package.wanted for package in versions)]
     if by_host and not lacking:
         return
+
     sources = f"the package sources of {host_list(lacking, 60)}" if lacking else "the package sources"
     offered = [offer for versions in by_host.values() for package in versions for offer in package.offered]
     raise RefusedError(

@@ -1,4 +1,8 @@
-"""The features that a previous release may lack. Each release lists its own in `mesosctl/shared/features.txt`."""
+"""Reads the list of this release's features, so that `rollback` can warn about those that the previous one lacks.
+
+Each release of mesosctl has its list in `mesosctl/shared/features.txt`, which is installed on the hosts with the
+runtime. The script `rollback.sh` compares the lists there.
+"""
 
 from __future__ import annotations
 
@@ -7,16 +11,19 @@ import importlib.resources
 from mesosctl.tasks.earlier_releases.feature_modules import FEATURE_MODULES
 
 LIST = "shared/features.txt"
-"""Where a release has its list, below the package."""
+"""The path of the list within the package `mesosctl`."""
 
 
 def names() -> list[str]:
-    """The features of this release."""
+    """Return the names of this release's features."""
     lines = importlib.resources.files("mesosctl").joinpath(LIST).read_text().splitlines()
     return [line.split()[0] for line in lines if line.strip() and not line.startswith("#")]
 
 
 def script_variables() -> dict[str, str]:
-    """What rollback.sh needs to compare two releases on a host."""
+    """Return the variables with which rollback.sh compares the features of two releases on a host.
+
+    Each feature is given as `NAME:MODULE`. The module identifies the feature in old releases that have no list.
+    """
     words = [f"{name}:{FEATURE_MODULES.get(name, '')}" for name in names()]
     return {"feature_list": LIST, "features": " ".join(words)}

@@ -1,4 +1,9 @@
-"""`upgrade` and `upgrade --finalize`."""
+"""Implements `mesosctl upgrade` and `mesosctl upgrade --finalize`.
+
+`upgrade` installs new versions of ZooKeeper, Mesos and Marathon, first on a few *canary* hosts. Each host keeps the
+files of its previous version, so that `rollback` can return to it. `--finalize` deletes those files. A host keeps only
+one previous version, so an upgrade must be finalized or rolled back before the next.
+"""
 
 from __future__ import annotations
 
@@ -25,33 +30,40 @@ from mesosctl.tasks.status import HostStatus
 class UpgradePlan(Plan):
     report: Report
     before: Mapping[str, HostStatus]
-    """The hosts that answered, by name."""
+    """The status before the upgrade of each host that answered, by name."""
     packages: package_versions.Versions
     canaries: Sequence[Host]
     notes: Mapping[str, Sequence[str]]
-    """What operators should know before they agree, with the hosts that it concerns."""
+    """The warnings to show before the operator confirms, each with the hosts that it concerns."""
     finalizes_earlier: bool
-    """The hosts still keep the version from before an upgrade by `bootstrap`."""
+    """Whether the hosts still keep the version from before an upgrade that `bootstrap` made, which is deleted first."""
 
 
 @dataclass
 class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
     chosen: Mapping[str, str]
-    """The versions to take from the hosts' package sources; see `choice.chosen`."""
+    """The versions to take from the hosts' package repositories; see `choice.parse_target_versions`."""
     action = "upgrade"
 
     def preconditions(self) -> Sequence[Precondition]:
         return [require_spare_voter]
 
     def plan(self, context: ClusterReader) -> UpgradePlan:
+        """Make a dry run of the upgrade, and choose the canaries among the hosts that it would change.
+
+        Raises RefusedError if an earlier `upgrade` is neither finalized nor rolled back. One that `bootstrap` made is
+        finalized automatically.
+        """
         packages = self._packages(context)
         before, _ = canary.statuses(context)
         steps = upgrade.upgrade_steps(packages)
         report = context.dry_run_steps(steps, diff=context.diff)
+
         notes = choice.notes(packages)
         for note, names in notes.items():
             for name in names:
                 report.hosts[name].notes.append(note)
+
         due = set() if report.interrupted else _due(report)
         finalizes_earlier = False
         if due and any(host.former_version for host in before.values()):
@@ -59,6 +71,7 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
                 former = upgrade.former(run)
             upgrade.refuse_unfinalized(former, due)
             finalizes_earlier = former.blocks(due)
+
         return UpgradePlan(
             pending=bool(due),
             question=f"Upgrade {context.cluster.name}?",
@@ -82,11 +95,17 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
         return outcome
 
     def _packages(self, context: ClusterReader) -> package_versions.Versions:
+        """Return the installed and the new version of each host's OS packages.
+
+        Raises RefusedError if the inventory changes more than versions, or if a chosen version cannot be installed.
+        """
         packages: package_versions.Versions = {}
         with context.open_run() as run:
             run.gather()
             upgrade.refuse_upgrade(run.cluster, run.facts)
-            if not context.source:  # a bundle has the packages that are missing, and no newer ones
+            # An offline bundle has only the packages that are missing, and no newer ones, so there is nothing to look
+            # up.
+            if not context.source:
                 packages = package_versions.look(run, package_versions.wanted(run, self.chosen))
         choice.refuse(packages, self.chosen)
         return packages
@@ -99,12 +118,19 @@ class FinalizePlan(Plan):
 
 
 class Finalize(Operation[FinalizePlan, Outcome]):
+    """The operation that makes an upgrade final, by deleting the files of the previous version.
+
+    It also stops the masters from accepting the agents' former shared credential, and protects the hosts from old
+    releases of mesosctl.
+    """
+
     action = "finalize"
 
     def plan(self, context: ClusterReader) -> FinalizePlan:
         hosts, asked = canary.statuses(context)
         if not any(host.former_version for host in hosts.values()):
             return FinalizePlan(pending=False, report=asked)
+
         refuse(unfinished_upgrade.problems(list(hosts.values())))
         steps = [*agent_logins.ending_shared(context), upgrade.lock_out_step(), *upgrade.finalize_steps()]
         plan = plan_steps(context, steps, f"Finalize the upgrade of {context.cluster.name}?")
@@ -115,7 +141,10 @@ class Finalize(Operation[FinalizePlan, Outcome]):
 
 
 def _due(plan: Report) -> set[str]:
-    """The hosts where an upgrade changes something besides its records and old releases."""
+    """Return the hosts that an upgrade would really change, according to the report of its dry run.
+
+    Bookkeeping does not count: keeping files for a rollback, the host's identity, and deleting old releases.
+    """
     aside = (outdated().name, identity.RESOURCE)
     return {
         name

@@ -1,7 +1,8 @@
-"""The upgrade that a `bootstrap` makes when this mesosctl, or the inventory, has another version than the hosts.
+"""Plans the *implicit* upgrade that `bootstrap` makes if it would install other versions than the hosts run.
 
-It keeps a rollback and tries canaries first, as `upgrade` does. Unlike `upgrade` it refuses nothing: where a canary
-could not work, it says why and does without.
+That happens after mesosctl itself was updated, or a tarball in the inventory was changed. Like `upgrade`, it keeps the
+previous version for a rollback, and tries a few *canary* hosts first. Unlike `upgrade`, it refuses nothing: if a canary
+could not work, it reports why and goes on without one.
 """
 
 from __future__ import annotations
@@ -27,35 +28,49 @@ from mesosctl.tasks.zookeeper.package import HOME as ZOOKEEPER
 from mesosctl.tasks.zookeeper.package import release as zookeeper_release
 
 RELEASES = {CURRENT: f"link {CURRENT}", MARATHON_RELEASE: f"link {MARATHON_RELEASE}", ZOOKEEPER: f"archive {ZOOKEEPER}"}
-"""The places of the releases that services run from, each with the resource that replaces it."""
+"""The paths of the releases that services run from, each with the name of the resource that replaces the release."""
 SHARED_FLAGS = ("port", "ip", "quorum", "authenticate_agents", "authenticate_http_frameworks")
 """Flags of masters and agents that other hosts must agree with."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImplicitUpgrade:
+    """The plan for an upgrade within a `bootstrap`. `why_no_canary` is "" if there is no obstacle to canaries."""
+
     dry_run: Report
     before: Mapping[str, HostStatus]
     canaries: Sequence[Host]
     why_no_canary: str
     other_changes: str
-    """What else the run changes that rules out a canary and can prevent a rollback; "" if nothing."""
+    """What the run changes besides versions, which rules out a canary and may prevent a rollback, or "" if nothing."""
     finalizes_earlier: bool
-    """The hosts keep one previous version, so an earlier upgrade can no longer be rolled back."""
+    """Whether an earlier upgrade is finalized first, and so cannot be rolled back. Hosts keep only one previous
+    version.
+    """
 
 
 def is_possible(context: ClusterReader) -> bool:
-    """Whether a host may get another release, judging by the survey alone. Only a dry run can tell for certain."""
+    """Return whether a host has a release installed whose checksum is not among those that would be installed now.
+
+    This is a quick test that uses only the gathered facts. Only a dry run can tell for certain whether there is an
+    upgrade.
+    """
     facts = {host.name: context.facts[host.name] for host in context.limit.hosts if host.name in context.facts}
     installed = {sha256 for host_facts in facts.values() for path, sha256 in host_facts.releases if path in RELEASES}
-    if not installed or context.source:  # only a run reads the runtime from an offline bundle
+
+    # With an offline bundle, the runtime's checksum is not known until the run reads it.
+    if not installed or context.source:
         return bool(installed)
-    from mesosctl.distribution import bundled  # importing it takes a sixth of most commands' start
+
+    # Imported late, because it would take a sixth of the start-up time of most commands.
+    from mesosctl.distribution import bundled
 
     try:
         cluster = bundled.ensure(context.cluster, facts)
     except MesosctlError:
-        return False  # the run reports this, after the safety checks, which may explain it
+        # The run will report this error, after the safety checks, which may explain it.
+        return False
+
     declared = {bundle.sha256 for bundle in cluster.bundles.values()}
     declared |= {cluster.distribution.sha256} if isinstance(cluster.distribution, MesosTarball) else set()
     declared |= {tarball.sha256 for host_facts in facts.values() if (tarball := zookeeper_release(cluster, host_facts))}
@@ -63,7 +78,7 @@ def is_possible(context: ClusterReader) -> bool:
 
 
 def planned(context: ClusterReader, dry_run: Report, *, use_canary: bool) -> ImplicitUpgrade | None:
-    """None if the dry run of a bootstrap replaces no release."""
+    """Return the plan for the upgrade within a bootstrap, or None if the bootstrap's dry run replaces no release."""
     pending = {(name, result.resource) for name, result in dry_run.results() if result.status is Status.PENDING}
     due = [
         host
@@ -73,9 +88,11 @@ def planned(context: ClusterReader, dry_run: Report, *, use_canary: bool) -> Imp
     ]
     if not due:
         return None
+
     before, _ = canary.statuses(context)
     with context.open_run() as run:
         former = upgrade.former(run)
+
     other_changes = _other_changes(context, pending)
     why_not = _why_no_canary(context, other_changes) if use_canary else "--no-canary is given"
     return ImplicitUpgrade(
@@ -89,6 +106,10 @@ def planned(context: ClusterReader, dry_run: Report, *, use_canary: bool) -> Imp
 
 
 def _other_changes(context: ClusterReader, pending: set[tuple[str, str]]) -> str:
+    """Describe what the run changes besides versions that a canary or a rollback cannot cope with, or return "".
+
+    `pending` has a pair of host name and resource for each change of the dry run.
+    """
     cluster = context.cluster
     if upgrade.beyond_versions(cluster, context.facts):
         return "roles, members, directories or what agents offer"
@@ -100,7 +121,10 @@ def _other_changes(context: ClusterReader, pending: set[tuple[str, str]]) -> str
 
 
 def _why_no_canary(context: ClusterReader, other_changes: str) -> str:
-    """A canary has to work together with hosts that have not been changed yet."""
+    """Return the reason why no canary can be used, or "" if one can.
+
+    A canary has to work together with hosts that have not been changed yet.
+    """
     if context.limit.stages is not None:
         return "--limit selects stages"
     if other_changes:
@@ -113,16 +137,20 @@ def _why_no_canary(context: ClusterReader, other_changes: str) -> str:
 
 
 def _changes_shared(context: ClusterReader, host: Host, pending: set[tuple[str, str]]) -> bool:
+    """Return whether the run changes a file or a flag on this host that all hosts must agree on."""
     cluster = context.cluster
     if host.name not in context.facts:
         return False
+
     directory, installed = configuration_directory(cluster), context.facts[host.name].mesos
     shared_files: tuple[str, ...] = ("zk", "masters", *security.READ_BY)
     programs = filter(None, (installed.master, installed.agent))
     if logins.are_used(cluster) and any("logins" not in program.flags for program in programs):
-        shared_files = ("masters", "ca.pem")  # the others change because the release narrows them, which suits all
+        # The upgrade to separate logins changes the other files too, but only narrows them, which works with all hosts.
+        shared_files = ("masters", "ca.pem")
     if any((host.name, f"file {directory}/{name}") in pending for name in shared_files):
         return True
+
     return any(
         program.flags.get(flag) != declared(cluster, host).get(flag)
         for program, declared in (

@@ -1,4 +1,8 @@
-"""Finds the apps, pods and jobs that would stop working as defined under the Marathon of an earlier release."""
+"""Finds the apps, pods and jobs that use something that the Marathon of an earlier mesosctl release does not support.
+
+`rollback` lists them in its plan. Throughout, `lacks` is the set of features that the previous release is missing, by
+their names in `mesosctl/shared/features.txt`.
+"""
 
 from __future__ import annotations
 
@@ -13,9 +17,12 @@ from mesosctl.shared.marathon_model.names import is_shortened
 
 
 class _Feature(NamedTuple):
+    """Something that a definition can use, and that earlier releases do not support."""
+
     came_with: str
-    """A name in `mesosctl/shared/features.txt`."""
+    """The feature in `mesosctl/shared/features.txt` that introduced it."""
     loss: str
+    """What happens without it, as the end of a sentence that begins with "the previous version"."""
 
 
 _FEATURES = {
@@ -37,6 +44,8 @@ _FEATURES = {
 
 
 class Casualties(NamedTuple):
+    """The apps, pods or jobs that a rollback affects in the same way, and the description of that effect."""
+
     ids: Sequence[str]
     loss: str
 
@@ -45,30 +54,35 @@ class Casualties(NamedTuple):
 
 
 def could_lose(lacks: Collection[str]) -> bool:
-    """Whether Marathon has to be asked before a return to a version that `lacks` these features."""
+    """Return whether any of the missing features concerns definitions, so that Marathon has to be asked for them."""
     return any(feature.came_with in lacks for feature in _FEATURES.values())
 
 
 def casualties(listing: Listing, lacks: Collection[str], *, keeps_names: bool) -> list[Casualties]:
-    """For each feature that the previous version lacks, those that use it."""
+    """Return the apps, pods and jobs that would be affected, grouped by the unsupported thing that they use.
+
+    `keeps_names` says whether the cluster still serves DNS names after the rollback. Only then do long ids matter.
+    """
     users: dict[str, list[str]] = {"job": [job["id"] for job in listing.jobs]}
     for spec in (*listing.apps, *(pod["spec"] for pod in listing.pods)):
         for name in _features(spec):
             users.setdefault(name, []).append(spec["id"])
         if keeps_names and is_shortened(spec["id"]):
             users.setdefault("long id", []).append(spec["id"])
+
     lacking = {name: feature for name, feature in _FEATURES.items() if feature.came_with in lacks}
     return [Casualties(users[name], feature.loss) for name, feature in lacking.items() if users.get(name)]
 
 
 def unfinished_changes(residents: Sequence[Resident], lacks: Collection[str]) -> Iterator[Casualties]:
-    """The apps whose instances are in the middle of a change that the previous version cannot finish."""
+    """Yield the apps that are in the middle of a change to their volumes which the previous version cannot finish."""
     moving = sorted({resident.app for resident in residents if resident.held_for or resident.move})
     if moving and "moves" in lacks:
         loss = (
             "cannot hold or move volumes: it will start a held instance, and release the second copy of a moving volume"
         )
         yield Casualties(moving, f"{loss}; finish the interrupted command first")
+
     resizing = sorted({resident.app for resident in residents if resident.resizing})
     if resizing and "resizing" in lacks:
         loss = "cannot enlarge reservations and volumes, so an instance will not start as defined"
@@ -76,19 +90,23 @@ def unfinished_changes(residents: Sequence[Resident], lacks: Collection[str]) ->
 
 
 def _features(spec: Json) -> Iterator[str]:
+    """Yield the keys of `_FEATURES` for the things that an app's or pod's definition uses."""
     if any(part.get("resourceLimits") for part in (spec, *spec.get("containers", ()))):
         yield "limits"
+
     if any("port" in spec.get("check", {}).get(kind, ()) for kind in ("http", "tcp")):
         yield "check"
     pod_checks = (member.get("healthCheck", {}).get("http", {}) for member in spec.get("containers", ()))
     if any("host" in check for check in (*spec.get("healthChecks", ()), *spec.get("readinessChecks", ()), *pod_checks)):
         yield "check host"
+
     of_pod = spec.get("scheduling", {}).get("placement", {}).get("constraints", ())
     if "@region" in (
         *(constraint[0] for constraint in spec.get("constraints", ())),
         *(constraint["fieldName"] for constraint in of_pod),
     ):
         yield "region"
+
     if spec.get("secrets"):
         yield "secrets"
     container = spec.get("container", {})
@@ -100,12 +118,14 @@ def _features(spec: Json) -> Iterator[str]:
         yield "numeric user"
     if spec.get("versionInfo", {}).get("neverRoot"):
         yield "never root"
+
     volumes = container.get("volumes", ())
     persistent = [PurePosixPath(volume["containerPath"]) for volume in volumes if "persistent" in volume]
     parameters = {parameter["key"] for parameter in container.get("docker", {}).get("parameters", ())}
     has_own_network = any(network.get("mode") != "host" for network in spec.get("networks", ()))
     if persistent and "docker" in container and has_own_network and "hostname" not in parameters:
         yield "host name"
+
     mounted = [PurePosixPath(volume["hostPath"]) for volume in volumes if volume.get("hostPath")]
     if any(path.is_relative_to(directory) for path in mounted for directory in persistent):
         yield "volume" if "docker" in container else "moved volume"

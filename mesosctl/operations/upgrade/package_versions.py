@@ -1,7 +1,8 @@
-"""The versions of the OS packages that services run from: which a host has, and which its package sources have.
+"""Finds the installed and the available versions of the OS packages that the cluster's services run from.
 
-`bootstrap` leaves a package alone that is installed. An upgrade and a rollback change its version on a host when it is
-the turn of the first service that runs from it.
+These are the packages of Java, ZooKeeper and Mesos. `bootstrap` never changes the version of an installed package, but
+an upgrade and a rollback do. They change it on each host right before the first service that runs from the package is
+restarted.
 """
 
 from __future__ import annotations
@@ -23,21 +24,21 @@ from mesosctl.tasks.components import COMPONENTS
 from mesosctl.templates.filters import sh
 
 SOFTWARE = replace(tasks.stage("packages"), components=("java", "zookeeper_package", "mesos_package"))
-"""The programs that services run from."""
+"""The part of the stage `packages` that installs the programs that services run from."""
 CLUSTER_SOFTWARE = replace(SOFTWARE, components=("zookeeper_package", "mesos_package"))
-"""The same without Java, which is a part of the operating system."""
+"""Like `SOFTWARE` but without Java, which counts as a part of the operating system."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PackageVersion:
-    """A package of a host."""
+    """The installed, the wanted and the available versions of one package on a host."""
 
     name: str
     installed: str
     wanted: str
     """The version to install; "" if the package sources do not have what was asked for."""
     offered: tuple[str, ...] = ()
-    """All that the package sources have, the newest first."""
+    """All versions that the package sources have, the newest first."""
 
     @property
     def changes(self) -> bool:
@@ -55,9 +56,9 @@ class HostPackages:
 
     versions: tuple[PackageVersion, ...] = ()
     besides: tuple[str, ...] = ()
-    """Other packages whose version would change with them."""
+    """Other packages whose version would change too if the wanted versions were installed."""
     unread: str = ""
-    """Why a package source could not be read."""
+    """The error if a package source could not be read, or ""."""
 
     @property
     def changes(self) -> list[PackageVersion]:
@@ -65,11 +66,14 @@ class HostPackages:
 
 
 Versions = Mapping[str, HostPackages]
-"""By host."""
+"""The packages of each host, by host name."""
 
 
 def named(word: str, manager: str) -> tuple[str, str]:
-    """The name and the version ("" for none) in a package of the inventory: `mesos=1.11.0-2`, `mesos-1.11.0-2.el9`."""
+    """Split a package from the inventory into its name and its version, which is "" if it has none.
+
+    The syntax depends on the package manager: `mesos=1.11.0-2` for apt, and otherwise `mesos-1.11.0-2.el9`.
+    """
     if manager == "apt":
         name, _, version = word.partition("=")
         return name, version
@@ -80,7 +84,7 @@ def named(word: str, manager: str) -> tuple[str, str]:
 def services_of(
     cluster: Cluster, host: Host, facts: Facts, *, software: tasks.Stage = SOFTWARE
 ) -> dict[str, tuple[str, ...]]:
-    """The packages that services of a host run from, each as the inventory names it, with these services."""
+    """Return the services that run from each package of a host, keyed by the package as the inventory writes it."""
     resources = tasks.resources_of(software, cluster, host, facts)
     return {
         name: item.notify for item in resources if isinstance(item, Packages) and item.notify for name in item.names
@@ -88,8 +92,11 @@ def services_of(
 
 
 def wanted(run: Run, chosen: Mapping[str, str]) -> dict[str, dict[str, str]]:
-    """What to ask for, for each host that reaches package sources: what the operator has `chosen` for `mesos` or
-    `zookeeper`, or what the inventory names, or the newest."""
+    """Return the version to request for each package, by host and package name.
+
+    That is the version in `chosen` for `mesos` or `zookeeper`, or else the one in the inventory, or else "" for the
+    newest. Hosts that are offline or have no package manager are left out.
+    """
     by_host: dict[str, dict[str, str]] = {}
     for host in run.alive:
         facts = run.facts[host.name]
@@ -103,8 +110,10 @@ def wanted(run: Run, chosen: Mapping[str, str]) -> dict[str, dict[str, str]]:
 
 
 def look(run: Run, wanted: Mapping[str, Mapping[str, str]]) -> Versions:
-    """Ask the hosts' package sources. `wanted` has the packages of each host, with the version that is asked for, ""
-    for the newest."""
+    """Ask each host which versions of some packages it has, and which its package sources offer.
+
+    `requested` has the version to look for, by host and package name, with "" for the newest.
+    """
     cluster = run.cluster
 
     def body(host: Host) -> str:
@@ -129,11 +138,15 @@ def read(answer: PrintedValues) -> HostPackages:
 
 
 def turn(stage: str, cluster: Cluster, host: Host, facts: Facts, versions: Versions) -> list[Resource]:
-    """The packages that change on a host in a stage: that of the first service that runs from them."""
+    """Return the resource, in a list, that changes the versions of a host's packages in this stage, if any are due.
+
+    A package is due in the stage of the first service that runs from it.
+    """
     services = {
         named(word, facts.package_manager)[0]: notified for word, notified in services_of(cluster, host, facts).items()
     }
     changing = [package for package in versions.get(host.name, HostPackages()).changes if package.name in services]
+
     first = {
         package.name: next(component.stage for component in COMPONENTS if component.service in services[package.name])
         for package in changing
@@ -141,6 +154,7 @@ def turn(stage: str, cluster: Cluster, host: Host, facts: Facts, versions: Versi
     due = [package for package in changing if first[package.name] == stage]
     if not due:
         return []
+
     return [
         PackageVersions(
             versions=tuple((package.name, package.wanted) for package in due),

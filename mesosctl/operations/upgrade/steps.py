@@ -1,8 +1,11 @@
-"""Upgrades and rollbacks: their steps, which hosts go first, and what speaks against them.
+"""Builds the steps of upgrades and rollbacks, picks the hosts that go first, and checks whether they are possible.
 
-An upgrade is what `bootstrap` does for ZooKeeper, Mesos and Marathon, and before it each host keeps the files that will
-change (`mesosctl.tasks.common.former_version`). A rollback puts those files back and restarts what has read them, in
-the same order. OS packages change on a host right before the service that runs from them restarts
+A *step* is a stage, such as "masters", with a function that returns the resources (files, packages, services) that a
+host must have in it. An upgrade runs the steps of `bootstrap` for ZooKeeper, Mesos and Marathon. Before that, each host
+keeps a copy of the files that will change (`mesosctl.tasks.common.former_version`).
+
+A rollback puts those files back, and restarts the services that read them, in the same order. *Finalizing* an upgrade
+deletes the copies. OS packages change on a host right before the service that runs from them restarts
 (`mesosctl.operations.upgrade.package_versions`).
 """
 
@@ -48,22 +51,26 @@ LOCK_OUT = Stage("lock-out", "Protection against earlier releases of mesosctl", 
 FORMAT = f"{STATE_DIR}/format"
 
 SERVICES = tuple(tasks.stage(name) for name in ("zookeeper", "masters", "names", "agents", "marathons", "ingress"))
-"""Of what is upgraded, in the order of the restarts."""
+"""The stages of the services that are upgraded, in the order in which they restart."""
 MONITORING = tasks.stage("monitoring")
 
 IMPLICIT = "bootstrap"
-"""The content of the mark of a complete upgrade, if `bootstrap` has made it."""
+"""The content of the file that marks an upgrade as complete, if `bootstrap` has made the upgrade."""
 
 PATIENCE = 600
-"""Seconds until a service has to be ready. One that is merely slow should not cause a rollback.
-One that keeps exiting is noticed long before."""
+"""Seconds that a service gets to become ready. It is generous, because a service that is merely slow should not cause a
+rollback. One that keeps exiting is noticed much sooner.
+"""
 
 Running = Mapping[str, Collection[str]]
 """The services that are meant to run, by host."""
 
 
 def keep_step(versions: Versions) -> Step:
-    """Keep the files of the present version that an upgrade may change. `versions`: of OS packages."""
+    """Return the step that keeps a copy of the files that an upgrade may change, for a rollback.
+
+    It also records the installed version of each OS package that changes according to `versions`.
+    """
     stages = (SOFTWARE, tasks.stage("configure"), *SERVICES)
 
     def keep(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -76,21 +83,29 @@ def keep_step(versions: Versions) -> Step:
 
 
 def _files_of_prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """A rollback restores them too, because the previous version may not know the login that they name."""
+    """Return Prometheus' configuration files on a host.
+
+    A rollback restores them too, because the previous version may not know the credentials that the new files use.
+    """
     resources = tasks.resources_of(MONITORING, cluster, host, facts) if host.has(Role.MONITORING) else []
     files = (item for item in resources if isinstance(item, File | FileReverted))
     return [file for file in files if PROMETHEUS in file.notify or file.path.startswith(f"{PROMETHEUS_FOLDER}/")]
 
 
 def upgrade_steps(versions: Versions) -> list[Step]:
-    """Keep the present version's files, then install, configure and restart. `versions`: of OS packages."""
+    """Return the steps of an upgrade: keep the present files, install, configure, and restart each service.
+
+    `versions` has the OS packages to change. They are installed in the step of their service, not with the other
+    software.
+    """
 
     def software(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         declared = tasks.resources_of(SOFTWARE, cluster, host, facts)
         return [item for item in declared if not (isinstance(item, Packages) and item.notify)]
 
     def configuration(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        # The start scripts' settings name these files. A rollback leaves them, because they work with every version.
+        # The settings of Mesos' start scripts refer to these SSH files. A rollback leaves them, because they work with
+        # every version.
         of_ssh = ssh_client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)
         return [*of_ssh, *tasks.resources_of(tasks.stage("configure"), cluster, host, facts)]
 
@@ -106,7 +121,10 @@ def upgrade_steps(versions: Versions) -> list[Step]:
 
 
 def rollback_steps(running: Running, versions: Versions) -> list[Step]:
-    """Restore the previous version's files and packages, restart the services affected, and forget the upgrade."""
+    """Return the steps of a rollback: restore the files and packages, restart the services, and delete the copies.
+
+    `running` has the services that must run afterwards, and `versions` the OS packages to return to.
+    """
 
     def back(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
         return former_version.bring_back([component.service for component in components.of(host)])
@@ -127,7 +145,7 @@ def rollback_steps(running: Running, versions: Versions) -> list[Step]:
 
 
 def finalize_steps() -> list[Step]:
-    """Delete what a rollback needs, with the releases that were kept for it alone."""
+    """Return the steps that delete the files kept for a rollback, and the releases that only a rollback needed."""
 
     def discard(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return [former_version.discard(), *([outdated()] if runs_mesos(host) else [])]
@@ -136,18 +154,22 @@ def finalize_steps() -> list[Step]:
 
 
 def lock_out_step() -> Step:
-    """Releases up to 0.3 would silently downgrade the hosts. They refuse any host that has this file."""
+    """Return the step that creates a file which makes mesosctl 0.3 and earlier refuse the host.
+
+    Those releases would otherwise downgrade the host silently.
+    """
     mark = Command(name="mark against mesosctl 0.3 and earlier", check=f"[ -e {FORMAT} ]", apply=f"echo 2 >{FORMAT}")
     return Step(LOCK_OUT, lambda cluster, host, facts: [mark])
 
 
 def _patiently(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return a stage's resources, with the timeout `PATIENCE` for each service."""
     declared = tasks.resources_of(stage, cluster, host, facts)
     return [replace(item, ready_timeout=PATIENCE) if isinstance(item, Service) else item for item in declared]
 
 
 def _services(stage: Stage, running: Running, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """The services of a stage; those that are meant to run have to be ready."""
+    """Return the services of a stage for a rollback. Only those in `running` are started and have to become ready."""
     declared = _patiently(stage, cluster, host, facts)
     return [
         replace(item, start=item.name in running.get(host.name, ())) for item in declared if isinstance(item, Service)
@@ -155,12 +177,13 @@ def _services(stage: Stage, running: Running, cluster: Cluster, host: Host, fact
 
 
 def _prometheus(running: Running, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return Prometheus' service for a rollback, in a list, if it is enabled on the host."""
     services = _services(MONITORING, running, cluster, host, facts) if PROMETHEUS in facts.enabled else []
     return [service for service in services if isinstance(service, Service) and service.name == PROMETHEUS]
 
 
 def meant_to_run(hosts: Sequence[HostStatus]) -> dict[str, frozenset[str]]:
-    """The services that no operator has stopped, by host."""
+    """Return the services that are installed and that no operator has stopped, by host name."""
     return {
         host.host: frozenset(service.name for service in host.services if service.state not in ("inactive", "missing"))
         for host in hosts
@@ -168,9 +191,10 @@ def meant_to_run(hosts: Sequence[HostStatus]) -> dict[str, frozenset[str]]:
 
 
 def canaries(hosts: Sequence[Host], statuses: Mapping[str, HostStatus]) -> list[Host]:
-    """The hosts that are upgraded before all others: as few as have all roles, and no leaders if others can do it.
+    """Return the hosts to upgrade before all others: a small set that covers all roles.
 
-    One that an interrupted upgrade has begun with comes first.
+    Each pick is the host with the most roles that are not covered yet. Ties go to a host that an interrupted upgrade
+    has begun with, and then to the one that leads the fewest services.
     """
     chosen: list[Host] = []
     missing = {role for host in hosts for role in host.roles}
@@ -187,7 +211,7 @@ def canaries(hosts: Sequence[Host], statuses: Mapping[str, HostStatus]) -> list[
 
 
 def not_working(before: HostStatus, after: HostStatus) -> list[str]:
-    """The services of a host that did their work before, and do not now."""
+    """Return the names of a host's services that worked before, and do not work now."""
 
     def working(status: HostStatus) -> list[str]:
         active = {service.name for service in status.services if service.state == "active"}
@@ -199,21 +223,29 @@ def not_working(before: HostStatus, after: HostStatus) -> list[str]:
 
 
 def beyond_versions(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
-    """The changes of the inventory that a rollback could not undo."""
+    """Return a description of each pending change of the inventory that a rollback could not undo.
+
+    These are ZooKeeper servers that join, leave or move their data, a new edition of the defaults, services that are
+    not installed yet, and changes to what an agent offers.
+    """
     reasons = [f"{change.host} {'joins' if change.joins else 'leaves'}" for change in members.changes(cluster, facts)]
     if edition.is_raised(cluster, facts):
         reasons.append(f"the defaults change to edition {cluster.defaults}")
+
     for name, host_facts in facts.items():
         host = cluster.host(name)
         move = place.move(cluster, host, host_facts)
         reasons += [f"{name}: {move.name}"] if move else []
+
         new = [
             component.service
             for component in components.of(host)
             if component.stage in _STAGES and component.service not in host_facts.enabled
         ]
         reasons += [f"{name}: {', '.join(new)} not installed yet"] if new else []
-        # An addition counts too, because its rollback is a reduction. The size of ZFS and Btrfs varies by itself.
+
+        # Added resources count too, because their rollback would be a reduction. A grown disk does not count, because
+        # the size of ZFS and Btrfs varies by itself.
         of_agent = agent_changes.differences(cluster, host, host_facts).all
         reasons += [f"{name}: {change}" for change in of_agent if not change.is_grown_disk]
     return reasons
@@ -234,37 +266,38 @@ _STAGES = frozenset(stage.name for stage in SERVICES)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Former:
-    """What the hosts have kept of the version before an upgrade."""
+    """What the hosts have kept of the version that they ran before an upgrade, and whether they can return to it."""
 
     releases: Mapping[str, str]
-    """The release of Mesos by host, for each that was upgraded; "" if it had none."""
+    """The previous release of Mesos on each host that was upgraded, or "" if the host had none."""
     zookeepers: Mapping[str, str]
-    """The version of ZooKeeper's former tarball by host, where another one was installed."""
+    """The version of the previous ZooKeeper tarball, for each host where the upgrade has replaced it."""
     packages: Versions
     """OS packages, pinned to their previous versions."""
     obstacles: Sequence[str]
-    """Why that version cannot return."""
+    """The reasons why a rollback is not possible."""
     complete: Collection[str] = ()
     """The hosts whose upgrade is complete."""
     implicit: Collection[str] = ()
-    """Those of them that `bootstrap` has upgraded. Nobody is expected to finalize that."""
+    """Those of the `complete` hosts that `bootstrap` has upgraded. Operators are not expected to finalize that."""
     without_trash: Collection[str] = ()
     """The agents that keep destroyed volumes now, and whose previous version cannot."""
     lacks: Collection[str] = ()
     """The names in `shared/features.txt` that the current version has, and the previous one does not."""
     changed_principals: Collection[str] = ()
-    """Those whose credential at the masters was added, removed or changed since the upgrade."""
+    """The principals whose credential at the masters was added, removed or changed since the upgrade."""
 
     def blocks(self, due: Collection[str]) -> bool:
-        """Whether these hosts still keep the version before an earlier upgrade.
+        """Return whether an earlier upgrade must be finalized before the hosts in `due` can be upgraded again.
 
-        Hosts keep one previous version. A canary that fails would return to that, not to the one that the others run.
+        That is so if it is complete on one of them, or can no longer be rolled back. A host keeps only one previous
+        version, so a failed canary would return to that one, and not to the version that the other hosts run.
         """
         return bool(self.obstacles) or any(name in due for name in self.complete)
 
 
 def former(run: Run) -> Former:
-    """Ask the hosts of a run what they have kept."""
+    """Ask the hosts of a run what they have kept of their previous version, and combine their answers."""
     run.gather()
     head = script(
         "operations/upgrade/rollback.sh",
@@ -278,9 +311,11 @@ def former(run: Run) -> Former:
         },
     )
     answers = ask(run, "former version", lambda host: head)
+
     lacks = {feature for answer in answers.values() for feature in answer.all("lacks")}
     if "beside_apache" in lacks and run.cluster.mesos_kind is not MesosKind.BUNDLED:
-        lacks |= {"ingress", "secrets"}  # it had both, but only with the bundled agents
+        # The previous release had both features, but only with the bundled agents.
+        lacks |= {"ingress", "secrets"}
     return Former(
         releases={name: answer.first("kept") for name, answer in answers.items() if answer.all("kept")},
         zookeepers={name: answer.first("zookeeper") for name, answer in answers.items() if answer.all("zookeeper")},
@@ -301,7 +336,7 @@ def former(run: Run) -> Former:
 
 
 def _obstacles(answer: PrintedValues) -> Iterator[str]:
-    """Why a host cannot return to the version that it has kept."""
+    """Yield the reasons why a host cannot return to the version that it has kept."""
     for path in answer.all("missing"):
         yield f"the previous release is no longer in {path}"
     for path in answer.all("moved"):
