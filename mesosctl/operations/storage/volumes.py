@@ -65,15 +65,15 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         entry = self._entry(holdings)
 
         live = [volume for agent in holdings for volume in agent.volumes]
-        named = [volume for volume in live if volume.id == (self.to or entry.id)]
-        if named:
-            app = named[0].app
+        by_id = [volume for volume in live if volume.id == (self.to or entry.id)]
+        if by_id:
+            app = by_id[0].app
         elif self.to:
             app = absolute(self.to)
         else:
             app = entry.app
 
-        candidates = named or [volume for volume in live if app and volume.app == app]
+        candidates = by_id or [volume for volume in live if app and volume.app == app]
         if self.next_volume or not candidates:
             return self._claim(entry, app, holdings)
         volume = self._volume(entry, candidates)
@@ -132,18 +132,18 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
 
         Raises RefusedError if there are several, or none, because an agent cannot restore data to another disk.
         """
-        namesakes = [volume for volume in candidates if volume_name(volume) == volume_name(entry)] or candidates
-        nearby = [volume for volume in namesakes if (volume.host, volume.disk) == (entry.host, entry.disk)]
+        same_name = [volume for volume in candidates if volume_name(volume) == volume_name(entry)] or candidates
+        same_disk = [volume for volume in same_name if (volume.host, volume.disk) == (entry.host, entry.disk)]
 
-        if len(nearby) > 1:
+        if len(same_disk) > 1:
             raise RefusedError(
-                f"{nearby[0].app} has {len(nearby)} volumes there",
+                f"{same_disk[0].app} has {len(same_disk)} volumes there",
                 where=entry.host,
-                fix="name one:" + "".join(f"\n    --to {shlex.quote(volume.id)}" for volume in nearby),
+                fix="name one:" + "".join(f"\n    --to {shlex.quote(volume.id)}" for volume in same_disk),
             )
 
-        if not nearby:
-            owner, hosts = namesakes[0].app or namesakes[0].id, sorted({volume.host for volume in namesakes})
+        if not same_disk:
+            owner, hosts = same_name[0].app or same_name[0].id, sorted({volume.host for volume in same_name})
             place = "on another disk" if entry.host in hosts else f"on {host_list(hosts, 60)}"
             raise RefusedError(
                 f"the data cannot leave {entry.disk} on {entry.host}, and {owner} has its volume {place}",
@@ -151,7 +151,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
                 "  Or add --next, so that its next volume there gets them. To move the app there, destroy it,\n"
                 f"  run `mesosctl volume restore {entry.entry}`, and apply its file",
             )
-        return nearby[0]
+        return same_disk[0]
 
     def _refuse_harm(self, entry: StoredVolume, volume: StoredVolume) -> None:
         """Raise RefusedError if the volume is in use, or if it has data and --replace was not given."""
@@ -225,11 +225,13 @@ def entries_named(name: str, holdings: Sequence[Holdings]) -> list[StoredVolume]
         return by_id
 
     require_reports(holdings)
-    if of_app := [entry for entry in trash if entry.id == name or entry.app == absolute(name)]:
-        return of_app
+    if by_owner := [entry for entry in trash if entry.id == name or entry.app == absolute(name)]:
+        return by_owner
 
-    keeps = any(agent.retention for agent in holdings)
-    fix = LIST if keeps else "the agents keep no destroyed volumes; set `volume_retention: 7days` for the future"
+    has_retention = any(agent.retention for agent in holdings)
+    fix = (
+        LIST if has_retention else "the agents keep no destroyed volumes; set `volume_retention: 7days` for the future"
+    )
     raise MesosctlError(f"the trash has no entry {name}, and no volume of an app {absolute(name)}", fix=fix)
 
 

@@ -53,10 +53,10 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         """
         with context.open_run() as run:
             former = upgrade.former(run)
-        before, asked = canary.statuses(context)
+        before, status_report = canary.statuses(context)
         if not former.releases:
-            if asked.failed:  # a host that did not answer may be the one that was upgraded
-                return RollbackPlan(pending=False, report=asked, former=former)
+            if status_report.failed:  # a host that did not answer may be the one that was upgraded
+                return RollbackPlan(pending=False, report=status_report, former=former)
             raise RefusedError(
                 "there is no upgrade to roll back",
                 fix="`mesosctl audit` shows whether the last one was finalized or already rolled back",
@@ -69,9 +69,11 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         plan = plan_steps(context.on(*hosts), steps, f"Roll back {context.cluster.name}?")
 
         losses = [*_lost_settings(cluster, former.lacks), *_undone_credentials(former.changed_principals)]
-        losses_of_apps, named = _lost_by_apps(context, former.lacks)
+        losses_of_apps, affected_ids = _lost_by_apps(context, former.lacks)
         losses += losses_of_apps
-        return RollbackPlan(**plan.fields(), former=former, hosts=hosts, before=before, losses=losses, named=named)
+        return RollbackPlan(
+            **plan.fields(), former=former, hosts=hosts, before=before, losses=losses, named=affected_ids
+        )
 
     def impact(self, plan: RollbackPlan, context: ClusterReader) -> Impact:
         return Impact(interrupted=plan.named, ends=plan.former.lacks)

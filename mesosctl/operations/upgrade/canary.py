@@ -89,14 +89,14 @@ def finalize_earlier(context: ClusterWriter) -> None:
         raise KeyboardInterrupt
 
 
-def with_canaries(report: Report, trial: Report) -> Report:
+def with_canaries(report: Report, canary_report: Report) -> Report:
     """Return the report of the run on all hosts, with the canaries' results taken from their own run, `canary_report`.
 
     In the later run, the canaries had nothing left to change.
     """
-    idle = {name for name, host in report.hosts.items() if not host.failure and not host.count(Status.CHANGED)}
-    hosts = report.hosts | {name: host for name, host in trial.hosts.items() if name in idle}
-    return replace(report, hosts=hosts, seconds=trial.seconds + report.seconds)
+    unchanged = {name for name, host in report.hosts.items() if not host.failure and not host.count(Status.CHANGED)}
+    hosts = report.hosts | {name: host for name, host in canary_report.hosts.items() if name in unchanged}
+    return replace(report, hosts=hosts, seconds=canary_report.seconds + report.seconds)
 
 
 def _judge(context: ClusterReader, report: Report, before: Mapping[str, HostStatus], canaries: Sequence[Host]) -> None:
@@ -104,18 +104,18 @@ def _judge(context: ClusterReader, report: Report, before: Mapping[str, HostStat
 
     Only services that worked before the upgrade count. Nothing is checked if the report has a failure already.
     """
-    idle: dict[str, Sequence[str]] = {}
+    broken: dict[str, Sequence[str]] = {}
 
     def have_recovered() -> bool:
         after, _ = statuses(context)
         for host in canaries:
             current = after.get(host.name) or HostStatus(host=host.name)
-            idle[host.name] = upgrade.not_working(before[host.name], current)
-        return not any(idle.values())
+            broken[host.name] = upgrade.not_working(before[host.name], current)
+        return not any(broken.values())
 
     if report.failed or wait_until(have_recovered, timeout=SETTLE, interval=1):
         return
-    for name, services in idle.items():
+    for name, services in broken.items():
         if services:
             message = f"{', '.join(services)} did not recover after the upgrade"
             report.hosts[name].failure = HostFailure(cause="upgrade", message=message)

@@ -93,9 +93,9 @@ def names(text: str, version: str) -> bool:
     return bool(re.search(rf"(?<![\d.]){re.escape(version)}(?!\d)", text))
 
 
-def refuse(packages: Versions, asked: Mapping[str, str]) -> None:
+def refuse(packages: Versions, requested: Mapping[str, str]) -> None:
     """Raise RefusedError if a requested version is not available, or if installing it would change other packages."""
-    for part, version in asked.items():
+    for part, version in requested.items():
         _refuse_unless_offered(packages, part, version)
     for name, host in packages.items():
         if host.besides:
@@ -111,24 +111,24 @@ def notes(packages: Versions) -> dict[str, list[str]]:
     """Return the warnings to show before the operator confirms, each with the names of the hosts that it concerns."""
     grouped: dict[str, list[str]] = {}
     for name, host in packages.items():
-        told = [
+        host_notes = [
             f"a rollback cannot reinstall {package.name} {package.installed}: the package sources no longer have it"
             for package in host.changes
             if not package.can_return
         ]
         if host.unread:
-            told.append(f"newer packages may be missed, because a package source cannot be read: {host.unread}")
-        for note in told:
+            host_notes.append(f"newer packages may be missed, because a package source cannot be read: {host.unread}")
+        for note in host_notes:
             grouped.setdefault(note, []).append(name)
     return grouped
 
 
 def _refuse_unless_offered(packages: Versions, part: str, version: str) -> None:
     """Raise RefusedError unless every host that gets this part from a package can get the requested version."""
-    of_part = {
+    part_packages = {
         name: [package for package in host.versions if _part(package) == part] for name, host in packages.items()
     }
-    by_host = {name: versions for name, versions in of_part.items() if versions}
+    by_host = {name: versions for name, versions in part_packages.items() if versions}
     if not by_host and (part, version) == (ZOOKEEPER, PINNED_VERSION):
         # Systems without a ZooKeeper package get this release anyway, as a tarball.
         return

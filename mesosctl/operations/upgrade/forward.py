@@ -127,9 +127,9 @@ class Finalize(Operation[FinalizePlan, Outcome]):
     action = "finalize"
 
     def plan(self, context: ClusterReader) -> FinalizePlan:
-        hosts, asked = canary.statuses(context)
+        hosts, status_report = canary.statuses(context)
         if not any(host.former_version for host in hosts.values()):
-            return FinalizePlan(pending=False, report=asked)
+            return FinalizePlan(pending=False, report=status_report)
 
         refuse(unfinished_upgrade.problems(list(hosts.values())))
         steps = [*agent_logins.ending_shared(context), upgrade.lock_out_step(), *upgrade.finalize_steps()]
@@ -145,11 +145,12 @@ def _due(plan: Report) -> set[str]:
 
     Bookkeeping does not count: keeping files for a rollback, the host's identity, and deleting old releases.
     """
-    aside = (outdated().name, identity.RESOURCE)
-    return {
-        name
-        for name, host in plan.hosts.items()
-        for stage in host.stages
-        if stage.stage != upgrade.KEEP.name
-        and any(result.status is Status.PENDING and result.resource not in aside for result in stage.results)
-    }
+    bookkeeping = (outdated().name, identity.RESOURCE)
+    due: set[str] = set()
+    for name, host in plan.hosts.items():
+        for stage in host.stages:
+            if stage.stage == upgrade.KEEP.name:
+                continue
+            if any(result.status is Status.PENDING and result.resource not in bookkeeping for result in stage.results):
+                due.add(name)
+    return due

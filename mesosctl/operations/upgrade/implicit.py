@@ -80,12 +80,12 @@ def is_possible(context: ClusterReader) -> bool:
 def planned(context: ClusterReader, dry_run: Report, *, use_canary: bool) -> ImplicitUpgrade | None:
     """Return the plan for the upgrade within a bootstrap, or None if the bootstrap's dry run replaces no release."""
     pending = {(name, result.resource) for name, result in dry_run.results() if result.status is Status.PENDING}
-    due = [
-        host
-        for host in context.limit.hosts
-        if host.name in context.facts
-        and any((host.name, RELEASES.get(path)) in pending for path, _ in context.facts[host.name].releases)
-    ]
+    due: list[Host] = []
+    for host in context.limit.hosts:
+        if host.name not in context.facts:
+            continue
+        if any((host.name, RELEASES.get(path)) in pending for path, _ in context.facts[host.name].releases):
+            due.append(host)
     if not due:
         return None
 

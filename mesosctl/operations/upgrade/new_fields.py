@@ -100,10 +100,10 @@ def _features(spec: Json) -> Iterator[str]:
     if any("host" in check for check in (*spec.get("healthChecks", ()), *spec.get("readinessChecks", ()), *pod_checks)):
         yield "check host"
 
-    of_pod = spec.get("scheduling", {}).get("placement", {}).get("constraints", ())
+    pod_constraints = spec.get("scheduling", {}).get("placement", {}).get("constraints", ())
     if "@region" in (
         *(constraint[0] for constraint in spec.get("constraints", ())),
-        *(constraint["fieldName"] for constraint in of_pod),
+        *(constraint["fieldName"] for constraint in pod_constraints),
     ):
         yield "region"
 
@@ -123,7 +123,8 @@ def _features(spec: Json) -> Iterator[str]:
     persistent = [PurePosixPath(volume["containerPath"]) for volume in volumes if "persistent" in volume]
     parameters = {parameter["key"] for parameter in container.get("docker", {}).get("parameters", ())}
     has_own_network = any(network.get("mode") != "host" for network in spec.get("networks", ()))
-    if persistent and "docker" in container and has_own_network and "hostname" not in parameters:
+    uses_docker_volume = persistent and "docker" in container
+    if uses_docker_volume and has_own_network and "hostname" not in parameters:
         yield "host name"
 
     mounted = [PurePosixPath(volume["hostPath"]) for volume in volumes if volume.get("hostPath")]

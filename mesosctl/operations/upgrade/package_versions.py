@@ -86,9 +86,12 @@ def services_of(
 ) -> dict[str, tuple[str, ...]]:
     """Return the services that run from each package of a host, keyed by the package as the inventory writes it."""
     resources = tasks.resources_of(software, cluster, host, facts)
-    return {
-        name: item.notify for item in resources if isinstance(item, Packages) and item.notify for name in item.names
-    }
+    services: dict[str, tuple[str, ...]] = {}
+    for item in resources:
+        if isinstance(item, Packages) and item.notify:
+            for name in item.names:
+                services[name] = item.notify
+    return services
 
 
 def wanted(run: Run, chosen: Mapping[str, str]) -> dict[str, dict[str, str]]:
@@ -109,7 +112,7 @@ def wanted(run: Run, chosen: Mapping[str, str]) -> dict[str, dict[str, str]]:
     return by_host
 
 
-def look(run: Run, wanted: Mapping[str, Mapping[str, str]]) -> Versions:
+def look(run: Run, requested: Mapping[str, Mapping[str, str]]) -> Versions:
     """Ask each host which versions of some packages it has, and which its package sources offer.
 
     `requested` has the version to look for, by host and package name, with "" for the newest.
@@ -117,12 +120,12 @@ def look(run: Run, wanted: Mapping[str, Mapping[str, str]]) -> Versions:
     cluster = run.cluster
 
     def body(host: Host) -> str:
-        words = " ".join(f"{name}={version}" for name, version in wanted[host.name].items())
+        words = " ".join(f"{name}={version}" for name, version in requested[host.name].items())
         exports = "".join(f"export {name}={sh(value)}\n" for name, value in environment(cluster))
         variables = {"manager": run.facts[host.name].package_manager, "wanted": words}
         return exports + script("operations/upgrade/package_versions.sh", variables)
 
-    hosts = [host for host in run.alive if wanted.get(host.name)]
+    hosts = [host for host in run.alive if requested.get(host.name)]
     return {name: read(answer) for name, answer in ask(run, "package versions", body, hosts=hosts).items()}
 
 
@@ -147,11 +150,11 @@ def turn(stage: str, cluster: Cluster, host: Host, facts: Facts, versions: Versi
     }
     changing = [package for package in versions.get(host.name, HostPackages()).changes if package.name in services]
 
-    first = {
+    first_stage = {
         package.name: next(component.stage for component in COMPONENTS if component.service in services[package.name])
         for package in changing
     }
-    due = [package for package in changing if first[package.name] == stage]
+    due = [package for package in changing if first_stage[package.name] == stage]
     if not due:
         return []
 

@@ -106,8 +106,8 @@ def upgrade_steps(versions: Versions) -> list[Step]:
     def configuration(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         # The settings of Mesos' start scripts refer to these SSH files. A rollback leaves them, because they work with
         # every version.
-        of_ssh = ssh_client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)
-        return [*of_ssh, *tasks.resources_of(tasks.stage("configure"), cluster, host, facts)]
+        ssh_files = ssh_client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)
+        return [*ssh_files, *tasks.resources_of(tasks.stage("configure"), cluster, host, facts)]
 
     def service(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return [*turn(stage.name, cluster, host, facts, versions), *_patiently(stage, cluster, host, facts)]
@@ -204,8 +204,8 @@ def canaries(hosts: Sequence[Host], statuses: Mapping[str, HostStatus]) -> list[
         leads = sum(standing.state is RoleState.LEADER for standing in status.standings.values())
         return len(host.roles & missing), bool(status.former_version), -leads
 
-    while missing and (left := [host for host in hosts if host.name in statuses and host.roles & missing]):
-        chosen.append(max(left, key=rank))
+    while missing and (candidates := [host for host in hosts if host.name in statuses and host.roles & missing]):
+        chosen.append(max(candidates, key=rank))
         missing -= chosen[-1].roles
     return chosen
 
@@ -218,8 +218,8 @@ def not_working(before: HostStatus, after: HostStatus) -> list[str]:
         standings = {component.service: status.standings.get(component.role) for component in components.COMPONENTS}
         return [name for name in active if (standing := standings[name]) and standing.state.works]
 
-    still = working(after)
-    return sorted(name for name in working(before) if name not in still)
+    still_working = working(after)
+    return sorted(name for name in working(before) if name not in still_working)
 
 
 def beyond_versions(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
@@ -237,17 +237,17 @@ def beyond_versions(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
         move = place.move(cluster, host, host_facts)
         reasons += [f"{name}: {move.name}"] if move else []
 
-        new = [
+        uninstalled = [
             component.service
             for component in components.of(host)
             if component.stage in _STAGES and component.service not in host_facts.enabled
         ]
-        reasons += [f"{name}: {', '.join(new)} not installed yet"] if new else []
+        reasons += [f"{name}: {', '.join(uninstalled)} not installed yet"] if uninstalled else []
 
         # Added resources count too, because their rollback would be a reduction. A grown disk does not count, because
         # the size of ZFS and Btrfs varies by itself.
-        of_agent = agent_changes.differences(cluster, host, host_facts).all
-        reasons += [f"{name}: {change}" for change in of_agent if not change.is_grown_disk]
+        agent_differences = agent_changes.differences(cluster, host, host_facts).all
+        reasons += [f"{name}: {change}" for change in agent_differences if not change.is_grown_disk]
     return reasons
 
 
@@ -299,7 +299,7 @@ class Former:
 def former(run: Run) -> Former:
     """Ask the hosts of a run what they have kept of their previous version, and combine their answers."""
     run.gather()
-    head = script(
+    program = script(
         "operations/upgrade/rollback.sh",
         {
             "release": CURRENT,
@@ -310,12 +310,13 @@ def former(run: Run) -> Former:
             **features.script_variables(),
         },
     )
-    answers = ask(run, "former version", lambda host: head)
+    answers = ask(run, "former version", lambda host: program)
 
     lacks = {feature for answer in answers.values() for feature in answer.all("lacks")}
     if "beside_apache" in lacks and run.cluster.mesos_kind is not MesosKind.BUNDLED:
         # The previous release had both features, but only with the bundled agents.
         lacks |= {"ingress", "secrets"}
+
     return Former(
         releases={name: answer.first("kept") for name, answer in answers.items() if answer.all("kept")},
         zookeepers={name: answer.first("zookeeper") for name, answer in answers.items() if answer.all("zookeeper")},
@@ -325,14 +326,13 @@ def former(run: Run) -> Former:
         implicit=[name for name, answer in answers.items() if answer.first("complete") == IMPLICIT],
         lacks=lacks,
         changed_principals={principal for answer in answers.values() for principal in answer.all("principal")},
-        without_trash=[
-            name
-            for name, answer in answers.items()
-            if "trash" in answer.all("lacks")
-            and run.cluster.volume_retention
-            and run.cluster.host(name).has(Role.AGENT)
-        ],
+        without_trash=[name for name, answer in answers.items() if _loses_trash(run.cluster, name, answer)],
     )
+
+
+def _loses_trash(cluster: Cluster, name: str, answer: PrintedValues) -> bool:
+    """Return whether a host's agent keeps destroyed volumes now, and could not after a rollback."""
+    return bool("trash" in answer.all("lacks") and cluster.volume_retention and cluster.host(name).has(Role.AGENT))
 
 
 def _obstacles(answer: PrintedValues) -> Iterator[str]:
