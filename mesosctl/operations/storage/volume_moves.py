@@ -421,7 +421,7 @@ class _Mover:
 
 
 def _resident_workloads(context: ClusterReader, host: Host) -> Mapping[str, AppState]:
-    """Return the apps and pods with persistent volumes that a drain of the host has to consider, by id."""
+    """Return all of the cluster's apps and pods that have persistent volumes, by id."""
     with draining(context, host) as drain:
         return {id: workload for id, workload in drain.workloads().items() if workload.is_resident}
 
