@@ -1,4 +1,9 @@
-"""`mesosctl backup` and `restore`: the state of a whole cluster in one file, and back."""
+"""The commands `mesosctl backup` and `mesosctl restore`, which save a cluster in one encrypted file and bring it back.
+
+This module only parses the options and prints the results. The work is done by *operations* in `operations/backup/` and
+`operations/recovery/`. An operation first returns a plan, and after the user has confirmed it, an outcome. The `View`
+classes here turn both into text, and into the *document* that `--output json` prints.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +54,7 @@ from mesosctl.support.text import plural, printable, some
 LOSSES = ("lost-apps", "lost-settings", "lost-volumes", "empty-volumes", "lost-features", "gained-rights", "split-data")
 """The ids that `restore --accept` takes."""
 OF_EACH_APP = "*"
-"""What --replace-volume means without a value."""
+"""The value that `--replace-volume` has if it is given without an app. It stands for every app selected by `--app`."""
 AFTER_BACKUP = "Next: keep a copy on another machine, and store the passphrase separately"
 
 
@@ -92,13 +97,16 @@ def backup(
     if (no_stop or no_local_copy) and not selection:
         option = "--no-stop" if no_stop else "--no-local-copy"
         raise UsageError(f"{option} applies only to volumes", fix="add --volumes or --volume APP")
+
     session = Session(inventory, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo), uses_proxy=False)
-    replaces = saving.check_target(file)  # before the hosts are asked
+    # Check the target file first, so that a mistake shows before any host is contacted.
+    replaces = saving.check_target(file)
     session.catch_up()
     data = saving.cluster_data(session.context, dry_run=dry_run)
     archive, of_this_machine = saving.collect(inventory, session.cluster, data)
     held = [*_held(data), *of_this_machine]
     ask_passphrase = partial(new_passphrase, passphrase)
+
     if not selection:
         held += _omissions(archive)
         save = saving.SaveFile(file, archive, ask_passphrase)
@@ -121,14 +129,17 @@ def backup(
 
 @dataclass
 class SaveVolumesView(SaveView[BackupPlan]):
+    """The view of a backup that includes persistent volumes."""
+
     operation: BackUpWithVolumes
 
     def document(self, plan: BackupPlan | None, outcome: BackupWritten | None) -> Fields:
-        """A partial backup ends with an error, and its document must still describe the file that was written."""
+        """Return the JSON document. A partial backup fails without an outcome, but its file must still be described."""
         return super().document(plan, outcome or self.operation.written)
 
 
 def _volumes_to_save(plan: BackupPlan) -> Iterator[str]:
+    """Yield a line for each volume that will or will not be saved, and one about the apps that will be stopped."""
     for volume in plan.contents.volumes:
         warning = ", read while its task runs, so it may be inconsistent" if volume.is_live else ""
         yield f"{_described(volume)} on {volume.host}{warning}"
@@ -142,6 +153,8 @@ def _volumes_to_save(plan: BackupPlan) -> Iterator[str]:
 
 
 def _omissions(archive: Contents, explained: Sequence[str] = ()) -> Iterator[str]:
+    """Yield a line about the volumes whose data the backup lacks, except those of the apps in `explained`."""
+    # The apps are not stored by mesosctl's own Marathon, so their volumes cannot be listed.
     if archive.data and trees.REGISTRY not in archive.data.marathon and trees.apps(archive.data):
         yield "not the data in persistent volumes: use mesosctl volume export"
     elif apps := sorted({volume.app for volume in omitted(archive)}.difference(explained)):
@@ -212,8 +225,10 @@ def restore(
     """
     if OF_EACH_APP in replaced and not apps:
         raise UsageError("--replace-volume needs an app", fix="add --app ID, or name one: --replace-volume APP")
-    if not all(name.strip() for name in apps):  # an unset variable of a script must not select all apps
+    # An unset variable in a script must not select all apps.
+    if not all(name.strip() for name in apps):
         raise UsageError("--app is empty", fix="give the id of an app, pod or group; / selects all")
+
     archive, secret = opened(file, passphrase)
     with reporting_errors(lambda: contents_document(file, archive)):
         if archive.data is None:
@@ -223,10 +238,13 @@ def restore(
                 fix=f"import it with: mesosctl state import {file}",
             )
         session, data = Session(inventory, options), archive.data
+
     saved = None
     if archive.volumes:
         streams = sealed.Streams(file, secret, len(archive.volumes))
         saved = SavedData(archive.volumes, streams, instances.hold_reason(archive.made), meter)
+
+    # With --app, restore only those apps. Otherwise restore the whole cluster, further below.
     if apps:
         treat_termination_as_interrupt()
         progress: AppsView[AppsPlan] = AppsView(quiet=False)
@@ -260,6 +278,8 @@ def restore(
 
 @dataclass
 class RestoreView(ClusterView[RestorePlan, Restored]):
+    """The view of a restore of the whole cluster. `replaced` has the values of `--replace-volume`."""
+
     file: Path
     archive: Contents
     data: Data
@@ -282,8 +302,13 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
         echo(f"Restored {apps}{volumes}. Next: mesosctl app list, mesosctl verify")
 
     def document(self, plan: RestorePlan | None, outcome: Restored | None) -> Fields:
+        """Return the JSON document: the backup's contents and, once there is a plan, what the restore changes or
+        loses.
+        """
         fields = contents_document(self.file, self.archive) | {"tasks": dict(trees.tasks(self.data))}
+
         if plan:
+            # `arrival` is set only if the backup is adapted to another kind of Mesos.
             latest, arrival = outcome or plan, plan.arrival
             fields |= {
                 **losses_document(plan.losses),
@@ -299,6 +324,7 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
                 "suspended": list(arrival.suspended) if arrival else [],
                 "disabled_schedules": list(arrival.unscheduled) if arrival else [],
             }
+
         return fields
 
     def refused_plan(self, refusal: RefusedError) -> RestorePlan | None:
@@ -306,7 +332,7 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
 
 
 def _held(data: Data) -> Iterator[str]:
-    """Describe the cluster's data in a backup, a line each."""
+    """Yield a line for each kind of cluster data in a backup: apps, jobs, secrets, settings and other znodes."""
     apps, settings = list(trees.apps(data)), list(trees.settings(data))
     yield f"{plural(len(apps), 'app')}: {some(sorted(apps), 'in all')}" if apps else "no apps"
     if jobs := trees.jobs(data):
@@ -322,6 +348,7 @@ def _held(data: Data) -> Iterator[str]:
 
 
 def _fate_of_replaced(volume: SavedVolume, plan: RestorePlan) -> str:
+    """Return what will happen to an app's current data when a saved volume replaces it, as the end of a sentence."""
     if not plan.has_trash:
         return "will be set aside"
     if not plan.trash_keeps_replaced(volume.app):
@@ -330,6 +357,7 @@ def _fate_of_replaced(volume: SavedVolume, plan: RestorePlan) -> str:
 
 
 def _volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, replaced: Sequence[str]) -> Iterator[str]:
+    """Yield a line for each saved volume that says whether it will be used, and what happens to existing data."""
     for volume in volumes:
         if volume not in plan.filled:
             fate = f"will not be used, because the app still has one; to go back to it: --replace-volume {volume.app}"
@@ -347,7 +375,11 @@ def _volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, replaced: S
 
 
 def _arrival_lines(arrival: Arrival) -> Iterator[str]:
-    """The runner shows the differences, as it does every refusal that was accepted."""
+    """Yield the lines about restoring into another kind of Mesos, such as Apache's.
+
+    Lost features and gained rights are not listed here. The user has to accept them with `--accept`, and all accepted
+    refusals are already printed when the operation runs.
+    """
     if arrival.suspended:
         yield f"{', '.join(arrival.suspended)}: will be scaled to 0 until you apply a corrected definition"
     if arrival.unscheduled:
@@ -358,22 +390,26 @@ def _arrival_lines(arrival: Arrival) -> Iterator[str]:
 
 
 def _plan(data: Data, plan: RestorePlan) -> Iterator[str]:
+    """Yield the lines that say what a full restore will do to the cluster's present data, tasks and services."""
     if kept := [name for name in trees.names(data) if name not in plan.others]:
         yield f"of these, {some(kept, 'in all')} already exist and will be left unchanged"
     if plan.lost:
         yield click.style(f"replaces {some((*plan.lost.apps, *plan.lost.settings), 'in all')}", fg="red")
+
     running = plural(trees.tasks(data).total(), "running task")
     if plan.arrival:
         yield f"{running} will be started here"
         yield from _arrival_lines(plan.arrival)
     else:
         yield f"{running}: each will be kept if that very task still runs, and otherwise started again"
+
     yield from loss_lines(plan.losses)
     for job, run in plan.ending_runs:
         yield click.style(f"the run {run} of the job {job} will end", fg="red")
     if plan.empty_volumes:
         empty = some(plan.empty_volumes, "in all")
         yield click.style(f"{empty}: will start with an empty volume, because no agent has its old one", fg="yellow")
+
     if plan.starts_zookeeper:
         yield "ZooKeeper will be started first"
     yield "Marathon, masters and agents will restart"

@@ -1,4 +1,8 @@
-"""Shared parts of the commands that write or read a backup file: the passphrase and the view."""
+"""What the commands that write or read a backup file have in common.
+
+These commands are `backup`, `restore`, `state export` and `state import`. They share their options, the handling of the
+passphrase, and the output about a file's contents. A *document* is the data that `--output json` prints.
+"""
 
 from __future__ import annotations
 
@@ -26,11 +30,11 @@ from mesosctl.support.text import printable, some
 Function = TypeVar("Function", bound=Callable[..., Any])
 S = TypeVar("S", bound=SavePlan)
 SHORTEST = 8
-"""Characters of a new passphrase."""
+"""The minimum number of characters in a new passphrase."""
 
 
 def file_options(function: Function) -> Function:
-    """Adds FILE, --passphrase, --dry-run and --yes; the command gets `file`, `passphrase`, `dry_run` and `yes`."""
+    """Add FILE, --passphrase, --dry-run and --yes to a command. It gets `file`, `passphrase`, `dry_run` and `yes`."""
     file = click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
     passphrase = click.option(
         "--passphrase",
@@ -42,7 +46,10 @@ def file_options(function: Function) -> Function:
 
 
 def new_passphrase(reference: str | None) -> Secret:
-    """The passphrase of a new file. Raises UsageError."""
+    """Return the passphrase for a new file. Raise UsageError if it is too short.
+
+    `reference` is the value of `--passphrase`, such as `env:NAME`. Without one, the user is asked twice.
+    """
     passphrase = _passphrase(reference, twice=True)
     if len(passphrase.reveal()) < SHORTEST:
         raise UsageError(f"the passphrase has fewer than {SHORTEST} characters", fix="choose a longer one")
@@ -50,10 +57,15 @@ def new_passphrase(reference: str | None) -> Secret:
 
 
 def opened(file: Path, reference: str | None) -> tuple[Contents, Secret]:
-    """Open a backup file. Returns its passphrase too. Raises RefusedError and UsageError."""
+    """Decrypt a backup file, and return its contents and its passphrase.
+
+    Print a note if the backup is partial, or if an earlier file was kept next to it. Raise RefusedError if the file
+    cannot be opened, and UsageError if no passphrase can be obtained.
+    """
     data = sealed.read(file)
     passphrase = _passphrase(reference, twice=False)
     archive = contents.read(data, passphrase, file)
+
     if apps := sorted({instance.app for instance in archive.unsaved}):
         echo(f"note: {file} is a partial backup, and lacks data of {printable(some(apps, 'in all'))}", err=True)
     if kept := previous.kept_beside(file):
@@ -62,7 +74,7 @@ def opened(file: Path, reference: str | None) -> tuple[Contents, Secret]:
 
 
 def contents_document(file: Path, archive: Contents) -> Fields:
-    """The names of what a backup holds."""
+    """Return the JSON fields that list what a backup holds. They have only names, and none of the saved values."""
     made = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(archive.made))
     held: dict[str, object] = {
         "cluster": archive.cluster,
@@ -71,6 +83,8 @@ def contents_document(file: Path, archive: Contents) -> Fields:
         "files": [*archive.files],
         "state": [*archive.state],
     }
+
+    # Only a backup has the cluster's data. A file from `state export` does not.
     if archive.data:
         from mesosctl.operations.backup import trees
         from mesosctl.operations.backup.instances import omitted
@@ -86,6 +100,7 @@ def contents_document(file: Path, archive: Contents) -> Fields:
         held["settings"] = list(trees.settings(archive.data))
         held["znodes"] = list(trees.names(archive.data))
         held["omitted_znodes"] = list(archive.data.foreign)
+
     return {"cluster": archive.cluster, "file": str(file), "contents": held}
 
 
@@ -102,9 +117,11 @@ def saved_document(volume: SavedVolume) -> dict[str, object]:
 
 @dataclass
 class SaveView(View[S, BackupWritten]):
+    """Prints the plan and the outcome of writing a backup file. `next_step` is the advice that follows on success."""
+
     file: Path
     held: Callable[[S], Iterable[str]]
-    """Describes what the file will hold, a line each."""
+    """Returns the lines that describe what the file will hold."""
     next_step: str
 
     def show_plan(self, plan: S, *, dry_run: bool) -> None:
@@ -130,11 +147,12 @@ class SaveView(View[S, BackupWritten]):
 
 
 def size(count: int) -> str:
-    """A number of bytes as a user reads it."""
+    """Return a number of bytes in MB or kB."""
     return f"{count / 1e6:.1f} MB" if count >= 1e6 else f"{max(1, round(count / 1e3))} kB"
 
 
 def _passphrase(reference: str | None, *, twice: bool) -> Secret:
+    """Return the passphrase that `reference` (`env:NAME` or `file:PATH`) points to, or else prompt for it."""
     if reference:
         from mesosctl.settings.references import secret
 

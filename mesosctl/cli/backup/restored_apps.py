@@ -1,4 +1,9 @@
-"""How `restore --app` shows its plan and its outcome."""
+"""The output of `mesosctl restore --app`, which restores single apps from a backup into a running cluster.
+
+The operation in `operations/recovery/apps/` makes a plan, and this module turns it into text and into the JSON
+document. For each app, the plan may have a *comeback* (the app is missing, and will be created again) and a *refill*
+(its volumes will be filled with the backup's data). An *obstacle* is a reason why an app comes back scaled to 0.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +60,7 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
     def show_plan(self, plan: RestoreAppsPlan, *, dry_run: bool) -> None:
         archive = self.archive
         show_list(f"From {self.file}, made on {archive.when} by {archive.by}, into {self.cluster.name}:", _lines(plan))
-        # The runner shows the mistake that had to be accepted.
+        # `SPLIT_DATA` is left out. The user has to accept it with --accept, and accepted refusals are printed anyway.
         show_warnings(plan.verdict, {mistake.code for mistake in plan.verdict.mistakes} - {Code.SPLIT_DATA})
 
     def show_outcome(self, plan: RestoreAppsPlan, outcome: Outcome) -> None:
@@ -68,6 +73,7 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
             echo(f"warning: the secret {name} differs from the backup's. {_mismatch_advice(name)}", err=True)
 
     def show_nothing_to_do(self, plan: RestoreAppsPlan) -> None:
+        """Say that nothing was changed, and whether the backup could bring back data that an app has lost."""
         if emptied := [app.saved.id for app in plan.apps if app.loss and app.saved.instances]:
             echo(f"Nothing was changed. To restore the data of {some(emptied, 'in all')}, add --replace-volume")
         elif any(app.loss or app.unavailable for app in plan.apps):
@@ -76,9 +82,13 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
             echo("Nothing is missing, so nothing was changed")
 
     def document(self, plan: RestoreAppsPlan | None, outcome: Outcome | None) -> Fields:
+        """Return the JSON document: the backup's contents and, if there is a plan, what happens to each app and
+        volume.
+        """
         fields = contents_document(self.file, self.archive)
         if not plan:
             return fields
+
         return fields | {
             "apps": list(map(_app_document, plan.apps)),
             "secrets": [{"name": secret.name, "state": secret.state} for secret in plan.secrets],
@@ -94,6 +104,7 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
 
 
 def _lines(plan: RestoreAppsPlan) -> Iterator[str]:
+    """Yield the lines of the plan: first groups and apps, then secrets, and last the data that is at risk."""
     for group in plan.groups:
         yield f"the group {group['id']} will be created"
     for app in plan.apps:
@@ -126,6 +137,7 @@ def _mismatch_advice(name: str) -> str:
 
 
 def _way_to_newer(volume: StoredVolume, plan: RestoreAppsPlan) -> str:
+    """Return how the user can get at a volume whose data may be newer than the backup's."""
     if any(endangered.entry == volume for endangered in plan.endangered):
         return "export it before you continue"
     if volume.entry and plan.is_within_reach(volume):
@@ -135,6 +147,7 @@ def _way_to_newer(volume: StoredVolume, plan: RestoreAppsPlan) -> str:
 
 
 def _comeback_lines(comeback: Comeback) -> Iterator[str]:
+    """Yield the lines about an app that will be created again."""
     state = "is left from a restore that did not finish" if comeback.exists else "is missing"
     subject = f"{comeback.id} {state}, and will come back"
     if comeback.obstacle:
@@ -146,6 +159,7 @@ def _comeback_lines(comeback: Comeback) -> Iterator[str]:
 
 
 def _existing_lines(app: AppPlan) -> Iterator[str]:
+    """Yield the lines about an app that still exists: warnings about lost volumes, and what the app will keep."""
     id = app.saved.id
     if app.loss:
         yield click.style(describe_loss(app.loss), fg="yellow")
@@ -164,6 +178,9 @@ def _existing_lines(app: AppPlan) -> Iterator[str]:
 
 
 def _refill_lines(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
+    """Yield the lines about filling an app's volumes: where each saved volume goes, and which instances are
+    affected.
+    """
     existing = {} if app.comeback else {item.saved: item.volume for item in refill.replacements}
     for site in (instance.site for instance in refill.lost if instance.site):
         fate = "will be given up, and another created; if that host returns, its task is killed and the volume released"
@@ -177,6 +194,7 @@ def _refill_lines(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
                 yield f"{owner}: {_saved(volume)} will replace the data on {existing[volume].host}"
             else:
                 yield f"{owner}: {_saved(volume)} will be filled before its instance starts"
+
     if running := [target for target in refill.targets if not target.stopped]:
         yield f"{refill.app}: {plural(len(running), 'instance')} will be stopped until all volumes are filled"
     if refill.added and not app.comeback:
@@ -192,6 +210,7 @@ def _saved(volume: SavedVolume) -> str:
 
 
 def _previous_line(previous: PreviousData) -> str:
+    """Return the line that says where a volume's current data will go when the backup's data replaces it."""
     if previous.place:
         fate = f"will be set aside in {printable(previous.place)}"
     else:
@@ -200,6 +219,7 @@ def _previous_line(previous: PreviousData) -> str:
 
 
 def _next_step(app: AppPlan) -> str:
+    """Return what the user has to do to get a restored app running, or "" if nothing."""
     id = app.saved.id
     scale = f"mesosctl app scale {id} {app.saved.spec.instances}"
     if app.obstacle is Obstacle.NO_DATA:

@@ -1,4 +1,9 @@
-"""`mesosctl state`: takes everything that a control machine has of a cluster to another one."""
+"""The commands `mesosctl state export` and `state import`, which move a cluster's local files to another machine.
+
+The machine that runs mesosctl (the control machine) keeps the inventory, keys, certificates and known hosts of a
+cluster. An export packs these into one encrypted file. The work is done in `operations/backup/`; this module parses the
+options and prints the results.
+"""
 
 from __future__ import annotations
 
@@ -78,6 +83,8 @@ def import_(
 
 @dataclass
 class StateImportView(View[StateImportPlan, StateImported]):
+    """Prints the plan and the outcome of `state import`. `inventory` is the path to which the inventory is written."""
+
     file: Path
     archive: Contents
     inventory: Path
@@ -87,6 +94,7 @@ class StateImportView(View[StateImportPlan, StateImported]):
         return f"{self.file}, made on {self.archive.when} by {self.archive.by}"
 
     def show_plan(self, plan: StateImportPlan, *, dry_run: bool) -> None:
+        """List the files that will be written, after warnings about those in the export that will not be imported."""
         for name in plan.withheld:
             echo(
                 f"warning: {name} is not imported, because SSH files are personal. If it is a key of "

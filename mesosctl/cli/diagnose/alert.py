@@ -1,7 +1,7 @@
-"""`mesosctl alert test`.
+"""The command `mesosctl alert test`, which sends a test alert and reports whether each receiver has accepted it.
 
-Its JSON document: {"cluster": name, "ok": bool, "deliveries": [AlertDelivery], "failures": {NAME: HostFailure}} with
-the fields of those classes.
+With `--output json` it prints {"cluster": name, "ok": bool, "deliveries": [AlertDelivery], "failures": {HOST:
+HostFailure}}, where a class name stands for the fields of that class.
 """
 
 from __future__ import annotations

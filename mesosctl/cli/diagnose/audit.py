@@ -1,4 +1,9 @@
-"""`mesosctl audit`: who ran what on a cluster, when, with which result, and what it changed."""
+"""The command `mesosctl audit`, which shows who ran what on a cluster, when, with which result, and what it changed.
+
+It lists two kinds of entries. A *run* is a mesosctl command that can change hosts. Runs are recorded in the audit log
+of the machine that starts them, and on the hosts. A *request* is a call to the API of a master, an agent or Marathon
+that changed something or was refused. Requests are read from the logs on the hosts.
+"""
 
 from __future__ import annotations
 
@@ -87,11 +92,13 @@ def audit(
 
 
 def _check_options(run_id: str | None, login: str | None, requests: bool | None) -> None:
+    """Raise UsageError if one option asks for requests and another rules them out."""
     if (run_id and (login or requests)) or (login and requests is False):
         raise UsageError("--login and --requests cannot be combined with --run or --no-requests")
 
 
 def _with_runs_of_hosts(own: list[Entry], session: Session) -> tuple[list[Entry], ExitCode]:
+    """Merge this machine's runs with those that the hosts have recorded. The exit code shows whether a host failed."""
     with session.run("audit") as run:
         entries = joined(own, from_hosts(run))
     code = exit_code(run.report)
@@ -106,14 +113,18 @@ def _list(entries: list[Entry], *, if_empty: str) -> None:
     rows = [_row(entry) if "run" in entry else _request_row(entry) for entry in entries]
     if any(row[-1] for row in rows):
         table([COLUMNS, *rows])
-    else:  # nothing has failed, so that column is left out
+    # Nothing has failed, so the column FAILED is left out.
+    else:
         table([row[:-1] for row in (COLUMNS, *rows)])
 
 
 def _requests(
     inventory: Path, options: RunOptions, count: int, login: str | None, *, required: bool
 ) -> tuple[list[Entry], bool]:
-    """The requests that the hosts have logged, and whether all hosts have answered."""
+    """Return the requests that the hosts have logged, and whether all hosts have answered.
+
+    If the hosts cannot be asked at all, raise the error if `required`, and otherwise only print a warning.
+    """
     try:
         with Session(inventory, options, uses_proxy=False).run("audit") as run:
             requests = collect(run, count=count, login=login)
@@ -122,6 +133,7 @@ def _requests(
             raise
         echo(f"warning: requests are not shown: {error.what}", err=True)
         return [], False
+
     if run.report.interrupted:
         raise KeyboardInterrupt
     _name_failures(run.report, "its requests are missing: ")
@@ -134,6 +146,7 @@ def _name_failures(report: Report, consequence: str = "") -> None:
 
 
 def _show(record: Entry) -> None:
+    """Print all fields of one run, and then each changed resource with its hosts."""
     for key, value in record.items():
         if key != "changes":
             echo(f"{key + ':':<14}{_text(value)}")

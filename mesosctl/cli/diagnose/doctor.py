@@ -1,8 +1,15 @@
-"""`mesosctl doctor`: why the cluster is not healthy.
+"""The command `mesosctl doctor`, which reports why the cluster is not healthy.
 
-The JSON document: {"cluster": name, "healthy": bool, "causes": [cause], "effects": [text], "apps": [diagnosis],
-"probes": [AgentProbe], "clients": ClientWays, "old_proxy_tasks": [OutdatedTask], "warnings": [cause],
-"overloaded": [OverloadedHost]} with the fields of those classes, and of `as_cause`.
+`inspection/doctor_run.py` examines the cluster, and this module prints the result. A *cause* is a fault that the
+operator has to fix, and an *effect* is its consequence for the cluster. A *probe* is a test: a short-lived task on an
+agent, or a request to an app's URL, DNS name or virtual IP address (VIP).
+
+With `--output json` the command prints the following, where a class name stands for the fields of that class, and
+`cause` for those of `as_cause`:
+
+    {"cluster": name, "healthy": bool, "causes": [cause], "effects": [text], "apps": [diagnosis],
+     "probes": [AgentProbe], "clients": ClientWays, "old_proxy_tasks": [OutdatedTask], "warnings": [cause],
+     "overloaded": [OverloadedHost]}
 """
 
 from __future__ import annotations
@@ -74,6 +81,7 @@ def _document(cluster: Cluster, result: Examination) -> Fields:
 
 
 def _show_examination(cluster: Cluster, result: Examination) -> None:
+    """Print the numbered causes, then the warnings, and then the summary."""
     for number, cause in enumerate(result.causes, 1):
         _show(f"{number}.", cause, "red")
     for warning in result.warnings:
@@ -83,6 +91,9 @@ def _show_examination(cluster: Cluster, result: Examination) -> None:
 
 
 def _summary(cluster: Cluster, result: Examination) -> Iterator[str]:
+    """Yield the lines below the causes: their effects, other observations, the results of the probes, and the
+    verdict.
+    """
     yield from effects(result.status)
     yield from _overload_lines(result)
     yield from app_lines(result.status)
@@ -91,6 +102,7 @@ def _summary(cluster: Cluster, result: Examination) -> Iterator[str]:
         yield from certificate_lines(cluster, result.status)
     if hosts := drained(result.status):
         yield f"Drained: {host_list(hosts, 60)}; after the maintenance: mesosctl undrain {hosts[0]}"
+
     if passed := sum(probe.verdict is ProbeVerdict.PASSED for probe in result.probes):
         yield (
             f"Probes: {passed} of {plural(len(result.probes), 'agent')} ran a test task whose log and port were "
@@ -100,11 +112,16 @@ def _summary(cluster: Cluster, result: Examination) -> Iterator[str]:
     skipped = [probe for probe in result.probes if probe.verdict is ProbeVerdict.NOT_PROBED]
     for reason in dict.fromkeys(probe.message for probe in skipped):
         yield f"Not probed: {host_list((probe.host for probe in skipped if probe.message == reason), 60)}: {reason}"
+
     yield f"doctor {cluster.name}: {verdict(result)}"
 
 
 def verdict(result: Examination) -> str:
-    """The last words. An app's own fault does not change the exit code, but rules out a plain `healthy`."""
+    """Return the conclusion for the last line of the output.
+
+    An app that fails through its own fault does not change the exit code, but the conclusion then mentions it instead
+    of just saying `healthy`.
+    """
     if not result.healthy:
         return f"{plural(len(result.causes), 'problem')} to fix" if result.causes else "not healthy"
     if apps := result.status.troubled:
@@ -134,6 +151,7 @@ def _old_proxy_lines(tasks: Sequence[OutdatedTask]) -> Iterator[str]:
 
 
 def _client_lines(ways: ClientWays) -> Iterator[str]:
+    """Yield a line about the URLs, and a line about the DNS names and VIPs, that the probes have reached."""
     if served := [probe for probe in ways.urls if not probe.fault]:
         urls, hosts = {probe.url for probe in served}, {probe.host for probe in served}
         yield f"URLs: {len(urls)} led to a task through {plural(len(hosts), 'ingress host')}"

@@ -1,9 +1,17 @@
-"""`mesosctl exec` and `mesosctl logs`.
+"""The commands `mesosctl exec`, which runs a command on the hosts, and `mesosctl logs`, which shows a service's logs.
 
-JSON documents: of exec {"cluster": name, "command": text, "hosts": {NAME: {"status": number or null, "output": text,
-"failure": null or {"cause": id, "message": text, "fix": text}}}}; of logs {"cluster": name, "service": name, "entries":
-[{"time": seconds since 1970, "host": name, "text": text, "follows": bool}], "failures": {NAME: …}}, and with --follow
-one such entry a line.
+With `--output json`, `exec` prints:
+
+    {"cluster": name, "command": text,
+     "hosts": {HOST: {"status": number or null, "output": text,
+                      "failure": null or {"cause": id, "message": text, "fix": text}}}}
+
+`logs` prints the following, or with --follow one of its entries on each line:
+
+    {"cluster": name, "service": name, "failures": {HOST: …},
+     "entries": [{"time": seconds since 1970, "host": name, "text": text, "follows": bool}]}
+
+`follows` is true for a line that continues the previous one.
 """
 
 from __future__ import annotations
@@ -51,6 +59,7 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool
     if dry_run:
         hosts = host_list((host.name for host in session.limit.hosts), 60)
         return would(f"run the command as root on {hosts}", options.output)
+
     told = threading.Lock()
     prefixes = _prefixes(session)
 
@@ -82,11 +91,13 @@ def _document(text: str, outcomes: Mapping[str, ExecResult], report: Report) -> 
 
 
 def _show(outcomes: Mapping[str, ExecResult], report: Report, *, outputs: bool) -> None:
-    """Prints the hosts' outputs if `outputs` is set, then the hosts where the command failed."""
+    """Print the hosts' outputs if `outputs` is set, and then the hosts that failed, grouped by their error."""
     if outputs:
         _show_outputs(outcomes)
+
     failed: dict[tuple[str, str], list[str]] = {}
     for name, host in report.hosts.items():
+        # A non-zero exit status is already shown in the heading of the host's output.
         if host.failure and not (outputs and host.failure.cause == EXIT_STATUS):
             failed.setdefault((f"{host.failure.cause}: {host.failure.message}", host.failure.fix), []).append(name)
     for (what, fix), hosts in failed.items():
@@ -96,7 +107,7 @@ def _show(outcomes: Mapping[str, ExecResult], report: Report, *, outputs: bool) 
 
 
 def _show_outputs(outcomes: Mapping[str, ExecResult]) -> None:
-    """Prints each distinct output once, with its hosts."""
+    """Print each distinct output once, under a heading with its hosts and their exit status."""
     groups: dict[tuple[int | None, tuple[str, ...]], list[str]] = {}
     for name, outcome in outcomes.items():
         groups.setdefault((outcome.status, tuple(outcome.lines)), []).append(name)
@@ -152,6 +163,8 @@ def logs(service: str, inventory: Path, lines: int, since: str | None, follow: b
             log.follow(run, wanted, render_one, count=lines, since=start)
         else:
             entries = log.read(run, wanted, count=lines, since=start)
+
+    # Ctrl-C is the normal way to stop following.
     if follow and run.report.interrupted:
         return ExitCode.OK
     if follow:
@@ -167,6 +180,7 @@ def _log_document(service: str, report: Report, entries: list[LogLine]) -> Field
 
 
 def _text(entry: LogLine) -> str:
+    """Return a log line with its local time. A line that continues the previous one is indented instead."""
     if entry.follows:
         return f"{'':<24}{entry.text}"
     moment = datetime.fromtimestamp(entry.time)
@@ -174,7 +188,7 @@ def _text(entry: LogLine) -> str:
 
 
 def _prefixes(session: Session) -> dict[str, str]:
-    """The prefix of each host's lines, in alternating colours."""
+    """Return the prefix for each host's lines: its name, padded to a common width, in alternating colours."""
     names = [host.name for host in session.limit.hosts]
     width = max(map(len, names))
     return {

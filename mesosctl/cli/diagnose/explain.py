@@ -1,4 +1,8 @@
-"""`mesosctl explain`: what the id of a check, a refusal or a failure means."""
+"""The command `mesosctl explain`, which prints what the id of a check, a refusal or a failure means.
+
+Every problem that mesosctl reports has a stable id, such as `agent-removed`. The explanations come from the catalogue
+in `mesosctl/problems/`.
+"""
 
 from __future__ import annotations
 
@@ -37,6 +41,7 @@ def explain(id: str | None) -> None:
 
 
 def _print_declaration(row: Declaration) -> None:
+    """Print the explanation of one problem. Markdown links in it are reduced to their text."""
     fields = {_MEANINGS.get(row.kind, "Meaning"): row.meaning, "How it works": row.method, "What to do": row.advice}
     for heading, text in fields.items():
         if text:

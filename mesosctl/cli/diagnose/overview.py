@@ -1,4 +1,8 @@
-"""`mesosctl nodes` and `mesosctl tasks`: agents and tasks, with allocated and real use."""
+"""The commands `mesosctl nodes` and `mesosctl tasks`, which list the agents and the tasks of a cluster as tables.
+
+Both compare the resources that are allocated to tasks with what is really in use. The data comes from
+`inspection/apps/overview.py`; this module formats it.
+"""
 
 from __future__ import annotations
 
@@ -103,6 +107,7 @@ def _show_tasks(listing: TaskListing) -> None:
 
 
 def _node_row(node: AgentOverview) -> tuple[str, ...]:
+    """Return an agent's row: host, state, number of tasks, and for each resource its allocation and its real use."""
     state = f"{node.state},unlisted" if node.in_inventory is False else node.state
     cells = [node.host, state, str(node.tasks)]
     for name in RESOURCES:
@@ -117,6 +122,7 @@ def _node_row(node: AgentOverview) -> tuple[str, ...]:
 
 
 def _task_row(task: TaskOverview) -> tuple[str, ...]:
+    """Return a task's row. A task without a Marathon app shows its framework's name in parentheses instead."""
     health = "-" if task.healthy is None else "healthy" if task.healthy else "unhealthy"
     since = duration(server_time.now() - task.started) if task.started else "-"
     amounts = {name: getattr(task, name) for name in RESOURCES}
@@ -128,8 +134,12 @@ def _task_row(task: TaskOverview) -> tuple[str, ...]:
 
 
 def _fraction(resource: str, part: float | None, whole: float) -> str:
-    """`0.25/2`, `96/512M`, `1.5/16G`."""
+    """Return `part/whole` in a common unit, such as `0.25/2` for CPUs, or `96/512M` and `1.5/16G` for megabytes.
+
+    If `part` is None, it is shown as `?`.
+    """
     largest = max(whole, part or 0)
+    # Each unit with its size in megabytes, and the number of decimals to show.
     units = (("T", 2**20, 1), ("G", 2**10, 1), ("M", 1, 1 if (part or 0) < 10 else 0))
     fitting = (unit for unit in units if largest >= unit[1])
     unit, size, digits = ("", 1, 2) if resource == "cpus" else next(fitting, units[-1])

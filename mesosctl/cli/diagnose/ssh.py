@@ -1,4 +1,7 @@
-"""`mesosctl ssh`: OpenSSH with the connection settings and host keys of the inventory."""
+"""The command `mesosctl ssh`, which starts OpenSSH with the inventory's connection settings and trusted host keys.
+
+It uses the same ssh command line that mesosctl generates for Ansible, and replaces its own process with ssh.
+"""
 
 from __future__ import annotations
 
@@ -34,6 +37,7 @@ def ssh(host: str, command: tuple[str, ...], inventory: Path) -> None:
     cluster = load_inventory(inventory, require_secrets=False)
     if not cluster.has_host(host):
         raise UsageError(f"the inventory has no host {host}", fix=f"known: {', '.join(h.name for h in cluster.hosts)}")
+
     ansible = AnsibleInventory(cluster)
     ansible.write_known_hosts()
     line = [*ansible.ssh_command(cluster.host(host)), *command]

@@ -1,9 +1,13 @@
-"""`mesosctl status`.
+"""The command `mesosctl status`, which shows the state of each host's services, and whether the cluster is healthy.
 
-Its JSON document: {"cluster": name, "green": bool, "hosts": [HostStatus], "ensemble": Ensemble or null,
-"masters": Masters or null, "marathon": Marathons or null, "open_ports": [number]}, with the fields of those classes of
-`mesosctl.tasks`. The open ports are those that accept changes without a password. `out_of_date` is null, or has
-the `id`, `what` and `fix` of what this control machine lacks.
+With `--output json` it prints the following, where a class name stands for the fields of that class in
+`mesosctl.tasks`:
+
+    {"cluster": name, "green": bool, "hosts": [HostStatus], "ensemble": Ensemble or null, "masters": Masters or null,
+     "marathon": Marathons or null, "open_ports": [number], "out_of_date": null or {"id": …, "what": …, "fix": …}}
+
+`open_ports` are the ports that accept changes without a password. `out_of_date` is set if the inventory or the secrets
+on this machine are older than the cluster's.
 """
 
 from __future__ import annotations
@@ -57,5 +61,6 @@ def _show(cluster: Cluster, status: ClusterStatus, *, watch: float | None) -> No
 
 
 def _document(cluster: Cluster, status: ClusterStatus) -> Fields:
+    # The open ports are derived from the inventory, so they are not listed if the inventory is known to be wrong.
     open_ports = [] if misleads(status.out_of_date) else status_table.unprotected_ports(cluster)
     return {"cluster": cluster.name, "green": status.green, **status.document(), "open_ports": open_ports}
