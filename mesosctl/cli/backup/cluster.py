@@ -103,14 +103,14 @@ def backup(
     replaces = saving.check_target(file)
     session.catch_up()
     data = saving.cluster_data(session.context, dry_run=dry_run)
-    archive, of_this_machine = saving.collect(inventory, session.cluster, data)
-    held = [*_held(data), *of_this_machine]
+    archive, local_lines = saving.collect(inventory, session.cluster, data)
+    content_lines = [*_held(data), *local_lines]
     ask_passphrase = partial(new_passphrase, passphrase)
 
     if not selection:
-        held += _omissions(archive)
+        content_lines += _omissions(archive)
         save = saving.SaveFile(file, archive, ask_passphrase)
-        return perform_locally(save, SaveView(file, lambda plan: held, AFTER_BACKUP), yes=yes, dry_run=dry_run)
+        return perform_locally(save, SaveView(file, lambda plan: content_lines, AFTER_BACKUP), yes=yes, dry_run=dry_run)
 
     treat_termination_as_interrupt()
     operation = BackUpWithVolumes(
@@ -123,7 +123,7 @@ def backup(
         replaces=replaces,
         meter=meter,
     )
-    view = SaveVolumesView(file, lambda plan: [*held, *_volumes_to_save(plan)], AFTER_BACKUP, operation)
+    view = SaveVolumesView(file, lambda plan: [*content_lines, *_volumes_to_save(plan)], AFTER_BACKUP, operation)
     return session.perform(operation, view, yes=yes, dry_run=dry_run)
 
 
@@ -249,7 +249,7 @@ def restore(
         treat_termination_as_interrupt()
         progress: AppsView[AppsPlan] = AppsView(quiet=False)
         with closing(progress):
-            single = RestoreApps(
+            apps_operation = RestoreApps(
                 data=data,
                 made=archive.made,
                 selection=apps,
@@ -260,7 +260,7 @@ def restore(
                 emit=progress.show_event,
             )
             apps_view = RestoreAppsView(session, file, archive)
-            return session.perform(single, apps_view, yes=yes, dry_run=dry_run, accepted=accept)
+            return session.perform(apps_operation, apps_view, yes=yes, dry_run=dry_run, accepted=accept)
 
     logins = OldLogins(users=control_machine.user_names(archive), registries=control_machine.registry_names(archive))
     operation = Restore(

@@ -76,7 +76,7 @@ def opened(file: Path, reference: str | None) -> tuple[Contents, Secret]:
 def contents_document(file: Path, archive: Contents) -> Fields:
     """Return the JSON fields that list what a backup holds. They have only names, and none of the saved values."""
     made = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(archive.made))
-    held: dict[str, object] = {
+    listing: dict[str, object] = {
         "cluster": archive.cluster,
         "made": made,
         "by": archive.by,
@@ -89,19 +89,19 @@ def contents_document(file: Path, archive: Contents) -> Fields:
         from mesosctl.operations.backup import trees
         from mesosctl.operations.backup.instances import omitted
 
-        held["jobs"] = trees.jobs(archive.data)
-        held["volumes"] = [saved_document(volume) for volume in archive.volumes]
-        held["omitted_volumes"] = [
+        listing["jobs"] = trees.jobs(archive.data)
+        listing["volumes"] = [saved_document(volume) for volume in archive.volumes]
+        listing["omitted_volumes"] = [
             {"app": volume.app, "host": volume.host, "id": volume.id, "container_path": volume.path}
             for volume in omitted(archive)
         ]
-        held["unsaved_instances"] = [msgspec.structs.asdict(instance) for instance in archive.unsaved]
-        held["apps"] = sorted(trees.apps(archive.data))
-        held["settings"] = list(trees.settings(archive.data))
-        held["znodes"] = list(trees.names(archive.data))
-        held["omitted_znodes"] = list(archive.data.foreign)
+        listing["unsaved_instances"] = [msgspec.structs.asdict(instance) for instance in archive.unsaved]
+        listing["apps"] = sorted(trees.apps(archive.data))
+        listing["settings"] = list(trees.settings(archive.data))
+        listing["znodes"] = list(trees.names(archive.data))
+        listing["omitted_znodes"] = list(archive.data.foreign)
 
-    return {"cluster": archive.cluster, "file": str(file), "contents": held}
+    return {"cluster": archive.cluster, "file": str(file), "contents": listing}
 
 
 def saved_document(volume: SavedVolume) -> dict[str, object]:

@@ -50,10 +50,10 @@ def export(file: Path, inventory: Path, passphrase: str | None, dry_run: bool, y
     keeps on this machine, but nothing from ~/.ssh. Works without the hosts; `mesosctl backup` also saves the cluster's
     data.
     """
-    archive, held = saving.collect(inventory)
-    after = f"On the other machine: mesosctl state import {file.name}"
+    archive, content_lines = saving.collect(inventory)
+    next_step = f"On the other machine: mesosctl state import {file.name}"
     operation = saving.SaveFile(file, archive, lambda: new_passphrase(passphrase))
-    return perform_locally(operation, SaveView(file, lambda plan: held, after), yes=yes, dry_run=dry_run)
+    return perform_locally(operation, SaveView(file, lambda plan: content_lines, next_step), yes=yes, dry_run=dry_run)
 
 
 @state.command("import")

@@ -73,7 +73,8 @@ def audit(
 
     needs_requests = bool(requests or login)
     is_table = options.output == "text" and not run_id
-    if needs_requests or (requests is None and is_table and logins.are_used(cluster)):
+    shows_requests_by_default = requests is None and is_table
+    if needs_requests or (shows_requests_by_default and logins.are_used(cluster)):
         logged, is_complete = _requests(inventory, options, last, login, required=needs_requests)
         entries = by_time(logged if login else [*entries, *logged])
         if needs_requests and not is_complete:
@@ -93,14 +94,16 @@ def audit(
 
 def _check_options(run_id: str | None, login: str | None, requests: bool | None) -> None:
     """Raise UsageError if one option asks for requests and another rules them out."""
-    if (run_id and (login or requests)) or (login and requests is False):
+    asks_for_requests = login or requests
+    excludes_requests = run_id or requests is False
+    if asks_for_requests and excludes_requests:
         raise UsageError("--login and --requests cannot be combined with --run or --no-requests")
 
 
-def _with_runs_of_hosts(own: list[Entry], session: Session) -> tuple[list[Entry], ExitCode]:
+def _with_runs_of_hosts(local_entries: list[Entry], session: Session) -> tuple[list[Entry], ExitCode]:
     """Merge this machine's runs with those that the hosts have recorded. The exit code shows whether a host failed."""
     with session.run("audit") as run:
-        entries = joined(own, from_hosts(run))
+        entries = joined(local_entries, from_hosts(run))
     code = exit_code(run.report)
     _name_failures(run.report)
     return entries, code

@@ -60,12 +60,12 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool
         hosts = host_list((host.name for host in session.limit.hosts), 60)
         return would(f"run the command as root on {hosts}", options.output)
 
-    told = threading.Lock()
+    output_lock = threading.Lock()
     prefixes = _prefixes(session)
 
     def on_line(host: str, line: str) -> None:
         if stream:
-            with told:
+            with output_lock:
                 log_line(f"{prefixes[host]}{line}")
 
     with session.run("exec") as run:
@@ -114,8 +114,8 @@ def _show_outputs(outcomes: Mapping[str, ExecResult]) -> None:
     for (status, lines), hosts in groups.items():
         if status is None and not lines:
             continue
-        ended, colour = ("", "green") if status == 0 else (f" (exit status {status})", "red")
-        echo(click.style(f"== {host_list(hosts, 60)}{ended}", fg=colour, bold=True))
+        status_note, colour = ("", "green") if status == 0 else (f" (exit status {status})", "red")
+        echo(click.style(f"== {host_list(hosts, 60)}{status_note}", fg=colour, bold=True))
         for line in lines:
             echo(line)
 
@@ -141,7 +141,7 @@ def logs(service: str, inventory: Path, lines: int, since: str | None, follow: b
     Merges the service's log files and journals from all hosts by time, and prefixes each line with its host. Times are
     in this machine's time zone.
     """
-    wanted = log.service_named(service)
+    selected_service = log.service_named(service)
     start = None if since is None else log.parse_since(since)
     session = Session(inventory, options, uses_proxy=False)
     prefixes = _prefixes(session)
@@ -160,9 +160,9 @@ def logs(service: str, inventory: Path, lines: int, since: str | None, follow: b
     entries: list[LogLine] = []
     with session.run("logs") as run:
         if follow:
-            log.follow(run, wanted, render_one, count=lines, since=start)
+            log.follow(run, selected_service, render_one, count=lines, since=start)
         else:
-            entries = log.read(run, wanted, count=lines, since=start)
+            entries = log.read(run, selected_service, count=lines, since=start)
 
     # Ctrl-C is the normal way to stop following.
     if follow and run.report.interrupted:
@@ -192,6 +192,6 @@ def _prefixes(session: Session) -> dict[str, str]:
     names = [host.name for host in session.limit.hosts]
     width = max(map(len, names))
     return {
-        name: click.style(f"{name:<{width}} | ", fg=HOST_COLOURS[place % len(HOST_COLOURS)])
-        for place, name in enumerate(names)
+        name: click.style(f"{name:<{width}} | ", fg=HOST_COLOURS[index % len(HOST_COLOURS)])
+        for index, name in enumerate(names)
     }

@@ -29,15 +29,15 @@ def explain(id: str | None) -> None:
     For instance: mesosctl explain agent-removed
     """
     rows = catalogue.explain(id) if id else catalogue.DECLARATIONS
-    for number, (kind, of_kind) in enumerate(itertools.groupby(rows, lambda row: row.kind)):
+    for number, (kind, rows_of_kind) in enumerate(itertools.groupby(rows, lambda row: row.kind)):
         if number > 0:
             echo()
         echo(click.style(kind.value, bold=True))
         if id:
-            for row in of_kind:
+            for row in rows_of_kind:
                 _print_declaration(row)
         else:
-            _paragraph(", ".join(sorted({name for row in of_kind for name in row.ids})))
+            _paragraph(", ".join(sorted({name for row in rows_of_kind for name in row.ids})))
 
 
 def _print_declaration(row: Declaration) -> None:
