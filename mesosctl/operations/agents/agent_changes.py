@@ -1,7 +1,11 @@
-"""The checks of changed agents that need the master: what is in use on them, and whether they are drained.
+"""Asks the Mesos master whether it is safe to change the configuration of running agents.
 
-The safety checks have already refused what would lose tasks or volumes, so a run continues if no master answers. It may
-be the run that repairs them.
+Two things are checked. An agent may not be given fewer resources than its tasks and reservations hold. And if a change
+ends the agent's tasks, the agent must have been drained first. Each violation becomes a "refusal", a `Problem` that
+stops the operation.
+
+If no master answers, the run continues, because it may be the one that repairs the masters. The safety checks that need
+no master have already refused what would lose tasks or volumes.
 """
 
 from __future__ import annotations
@@ -26,21 +30,26 @@ RESOURCES_IN_USE = "agent-resources"
 
 
 class ChangedAgent(NamedTuple):
+    """An agent whose resources or identity the inventory would change."""
+
     host: Host
     reconfiguration: Reconfiguration
     amounts: dict[str, str]
-    """The new amounts of the resources that change; "" for one that it will not have."""
+    """The new amount of each resource that changes, by name. It is "" if the agent will no longer have the resource."""
 
     @property
     def must_be_drained(self) -> bool:
+        """Whether the change cuts the agent off from its running tasks, so that they must be moved away first."""
         return self.reconfiguration.fate in (Fate.DRAINED, Fate.RENEWED)
 
 
 def refusals(context: ClusterReader) -> list[Problem]:
+    """Return the refusals for all selected agents whose configuration changes, or none if no master answers."""
     surveyed = (host for host in context.limit.hosts if host.has(Role.AGENT) and host.name in context.facts)
     changed = [change for host in surveyed if (change := change_of(context.cluster, host, context.facts[host.name]))]
     if not changed:
         return []
+
     try:
         with context.apis() as apis:
             agents = apis.master().agents()
@@ -50,7 +59,11 @@ def refusals(context: ClusterReader) -> list[Problem]:
 
 
 def refusals_before_upgrade(context: ClusterReader) -> Iterator[Problem]:
-    """For a run that configures agents but leaves them another release, which may not take the change."""
+    """Yield a refusal for each agent whose resources, attributes or name would change.
+
+    This is for a run that reconfigures agents without upgrading them. The release that they keep may not start with
+    such a change.
+    """
     for host in context.limit.hosts:
         if (facts := context.facts.get(host.name)) and differences(context.cluster, host, facts).all:
             text = "the agent has another release, which may not start with new resources, attributes or names"
@@ -58,7 +71,10 @@ def refusals_before_upgrade(context: ClusterReader) -> Iterator[Problem]:
 
 
 def differences(cluster: Cluster, host: Host, facts: Facts) -> Changes:
-    """How the inventory would change an agent that has run. Flags that it has rejected can always be undone."""
+    """Return how the inventory would change the resources, attributes and name of an agent that has run before.
+
+    The result is empty if the agent has rejected its current flags, because changing those back is always safe.
+    """
     agent = facts.mesos.agent
     if not (host.has(Role.AGENT) and agent and agent.started) or agent.rejected:
         return Changes()
@@ -66,28 +82,43 @@ def differences(cluster: Cluster, host: Host, facts: Facts) -> Changes:
 
 
 def change_of(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgent | None:
-    """None if the master need not be asked about this agent."""
+    """Return how a started agent would change, or None if the change is not one to ask the master about.
+
+    The master must be asked if the amount of a resource changes, or if the agent must be drained.
+    """
     if not (facts.mesos.agent and facts.mesos.agent.started):
         return None
+
     flags = agent_flags(cluster, host, facts)
     before, now = (offered.amounts(given.get("resources", "")) for given in (facts.mesos.agent.flags, flags))
     declared = {name.partition("(")[0] for name in now}
     detected = {name for name in DETECTED if name not in declared}
-    # Setting only `mem(db)` also ends the detection of unreserved memory.
+
+    # Resources that the agent detects by itself are not compared. But setting only `mem(db)` also turns off the
+    # detection of unreserved memory, so that counts as a change of `mem`.
     names = sorted({*before, *now, *DETECTED} - detected) if before != now else []
     amounts = {name: now.get(name, "") for name in names if name not in before or before[name] != now.get(name)}
+
     change = ChangedAgent(host, agent_identity.reconfiguration(cluster, host, facts, flags), amounts)
     return change if amounts or change.must_be_drained else None
 
 
 def objections(cluster: Cluster, change: ChangedAgent, agents: Sequence[Agent]) -> Iterator[Problem]:
-    from mesosctl.clients.master import agent_of  # most runs ask no API
+    """Yield a problem if the agent should be drained but is not, and one for each resource that would become too small.
+
+    `agents` is the master's list of agents. An agent that is not on it has no problems.
+    """
+    # Imported here, because most runs call no API.
+    from mesosctl.clients.master import agent_of
 
     formerly = (agent for agent in agents if agent.hostname == change.reconfiguration.former_name)
     if (agent := agent_of(change.host, agents) or next(formerly, None)) is None:
         return
-    if change.must_be_drained and agent.connected and not agent.deactivated:  # it could get a task at any moment
+
+    # Even an idle agent could get a task at any moment, unless it is deactivated.
+    if change.must_be_drained and agent.connected and not agent.deactivated:
         yield not_drained(cluster, change.host, change.reconfiguration)
+
     held = [offered.named_amount(resource) for resource in agent.held]
     for name, amount in change.amounts.items():
         if needed := agent_identity.excess([value for held_name, value in held if held_name == name], amount):

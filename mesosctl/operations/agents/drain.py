@@ -1,4 +1,9 @@
-"""`drain` and `undrain`: take an agent out of service, and back. `mesosctl.operations.apps.drain` moves the tasks."""
+"""The operations behind `mesosctl drain` and `mesosctl undrain`, which take an agent out of service and back in.
+
+Draining deactivates the agent, so that it gets no new tasks, and moves its tasks to other agents. The class `Drain` in
+`mesosctl.operations.apps.drain` does that work. This module wraps it as operations, and has helpers for other
+operations that need to drain a host.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +20,7 @@ from mesosctl.operations.base import Impact, Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 
 TIMEOUT = 600.0
-"""Seconds that each app may take to start its replacements."""
+"""How many seconds each app may take to start its replacement tasks."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -25,6 +30,8 @@ class DrainPlan(Plan):
 
 @dataclass
 class DrainAgent(Operation[DrainPlan, Outcome]):
+    """Moves all tasks off one agent, and keeps new ones from starting there."""
+
     host: Host
     timeout: float = TIMEOUT
     action = "drain"
@@ -48,6 +55,8 @@ class DrainAgent(Operation[DrainPlan, Outcome]):
 
 @dataclass
 class UndrainAgent(Operation[Plan, Outcome]):
+    """Lets a drained or partly drained agent get tasks again."""
+
     host: Host
     action = "undrain"
 
@@ -67,7 +76,7 @@ class UndrainAgent(Operation[Plan, Outcome]):
 
 
 def agent_named(cluster: Cluster, name: str) -> Host:
-    """Raises UsageError."""
+    """Return the inventory's host with this name. Raises UsageError if there is none, or if it is not an agent."""
     if not cluster.has_host(name) or not cluster.host(name).has(Role.AGENT):
         agents = ", ".join(host.name for host in cluster.with_role(Role.AGENT))
         raise UsageError(f"the inventory has no agent {name}", fix=f"known: {agents}")
@@ -75,7 +84,7 @@ def agent_named(cluster: Cluster, name: str) -> Host:
 
 
 def drained_hosts(context: ClusterReader) -> dict[str, str]:
-    """The names of the hosts whose agents are offered to no framework, by the agents' hostnames."""
+    """Return the deactivated agents, as a mapping from the hostname that the master knows to the inventory's name."""
     with context.apis() as apis:
         drained = [agent for agent in apis.master().agents() if agent.deactivated]
     return {agent.hostname: host.name for agent in drained for host in context.cluster.hosts if is_of(agent, host)}
@@ -85,6 +94,7 @@ def drained_hosts(context: ClusterReader) -> dict[str, str]:
 def draining(
     context: ClusterReader, host: Host, timeout: float = TIMEOUT, *, waits_for_room: bool = True
 ) -> Iterator[Drain]:
+    """Connect to the master and to Marathon, and provide a `Drain` for this host."""
     with context.apis() as apis:
         marathon = apis.marathon if context.cluster.with_role(Role.MARATHON) else None
         yield Drain(apis.master(), marathon, context.cluster, host, timeout, waits_for_room=waits_for_room)
@@ -93,6 +103,8 @@ def draining(
 def move_tasks(
     context: ClusterWriter, host: Host, confirmed: drain_plan.Moves, timeout: float, *, waits_for_room: bool = True
 ) -> None:
+    """Carry out the moves that the operator has confirmed, and report and record each change."""
+
     def tell(change: str) -> None:
         context.record_change(change, host.name)
         context.events.say(change)

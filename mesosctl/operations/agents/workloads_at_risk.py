@@ -1,4 +1,8 @@
-"""Finds the tasks and persistent volumes on the hosts that an operation is about to empty."""
+"""Finds the tasks and persistent volumes on the hosts that an operation, such as `reset`, is about to empty.
+
+The operation shows them to the operator before it asks for confirmation. The result for one host is a `Holdings`: its
+tasks, its volumes, and the destroyed volumes that are still in its trash.
+"""
 
 from __future__ import annotations
 
@@ -16,20 +20,27 @@ from mesosctl.tasks.mesos.service import AGENT, work_dir
 
 
 def at_stake(context: ClusterReader) -> list[Holdings]:
-    """What the selected agents hold. For one that is stopped or silent, its work directory tells."""
+    """Return the tasks and volumes of each selected host that could be reached.
+
+    Running agents are asked through their API. If an agent is stopped or does not answer, the result comes from the
+    facts that were gathered about its work directory.
+    """
     facts = {host.name: context.facts[host.name] for host in context.limit.hosts if host.name in context.facts}
     agents = (host for host in context.limit.hosts if host.has(Role.AGENT) and host.name in facts)
     running = [host for host in agents if AGENT in facts[host.name].running]
+
     reports = {}
     if running:
         with context.apis() as apis:
             reports = {agent.host: agent for agent in apis.trash().holdings(running, measure=True)}
+
     cluster, holdings = context.cluster, []
     for name, host_facts in facts.items():
         report = reports.get(name)
         if report is None or report.error:
             report = _on_disk(name, host_facts, report.error if report else None)
-        elif not cluster.can(Capability.TRASH):  # the agent does not know what imports have set aside
+        # An agent without a trash does not know about the data that volume imports have set aside on its disk.
+        elif not cluster.can(Capability.TRASH):
             report = replace(report, trash=_on_disk(name, host_facts, None).trash)
         directories = work_dir(host_facts.mesos.agent) or (cluster.agent(cluster.host(name)).work_dir,)
         holdings.append(replace(report, work_dir=directories[0]))
@@ -37,6 +48,11 @@ def at_stake(context: ClusterReader) -> list[Holdings]:
 
 
 def _on_disk(host: str, facts: Facts, error: MesosctlError | None) -> Holdings:
+    """Return a host's tasks and volumes as far as the paths in its work directory reveal them.
+
+    `error` says why the agent could not be asked, if it was tried.
+    """
+
     def volume(path: str, *, trashed: bool) -> StoredVolume:
         name = PurePosixPath(path).name
         unknown = StoredVolume(host=host, app="", id="", path=path, container_path="", role="", megabytes=0.0)

@@ -1,7 +1,13 @@
-"""Backups of a cluster: one encrypted file with the inventory, what the control machine keeps, and the cluster's data.
+"""Writes and reads backups of a cluster.
 
-`sealed` encrypts the file, `contents` defines its content. `control_machine` collects and merges that machine's files.
-`znodes` copies trees of ZooKeeper, which `mirror` reads at one moment, and `trees` knows what those of Mesos and
-Marathon mean. `volumes` saves and fills persistent volumes, and `instances` prepares Marathon's state for that.
-`partial` decides what a backup leaves out while a host is down, and `previous` keeps a file that has more.
+A backup is one encrypted file with the inventory, the files that the control machine keeps about the cluster, the
+cluster's data from ZooKeeper, and optionally persistent volumes. The main modules are:
+
+- `sealed` encrypts the file, and `contents` defines what is in it.
+- `control_machine` collects the control machine's files, and merges them on import.
+- `znodes` copies trees of ZooKeeper nodes, and `mirror` reads them consistently while they change.
+- `trees` interprets the nodes of Mesos and Marathon.
+- `volumes` saves and refills persistent volumes, and `instances` prepares Marathon's state for that.
+- `partial` decides what a backup leaves out while a host is down.
+- `previous` keeps the previous backup file if it has something that the new one lacks.
 """

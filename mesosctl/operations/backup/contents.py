@@ -1,5 +1,12 @@
-"""The contents of a backup file. New fields need defaults; a change that older releases would misread needs a new
-format."""
+"""Defines what a backup file contains, and converts it to and from bytes.
+
+`mesosctl backup` writes such a file. `mesosctl state export` writes one without the cluster's data. `Contents` is
+stored as compressed MessagePack, which `sealed.py` encrypts. The data of persistent volumes follow it as separate
+streams.
+
+A new field needs a default, so that old backups stay readable. A change that older releases would misread needs a new
+format number.
+"""
 
 from __future__ import annotations
 
@@ -19,76 +26,84 @@ from mesosctl.support.atomic_files import replacing_large
 
 
 class BackupFile(msgspec.Struct, frozen=True):
+    """A file of the control machine, as it is stored in a backup."""
+
     content: bytes
     modified: float
-    """Seconds since the epoch."""
+    """The time of the last modification, in seconds since the epoch."""
 
 
 class Znode(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A ZooKeeper node."""
+
     data: bytes = b""
     acl: tuple[tuple[int, str, str], ...] = ()
-    """Permissions, scheme and id of each entry; only of nodes that belong neither to Mesos nor to Marathon."""
+    """The permissions, scheme and id of each ACL entry. Saved only for nodes outside the trees of Mesos and
+    Marathon.
+    """
 
 
 Nodes = dict[str, Znode]
-"""Nodes by path, without ephemeral ones."""
+"""ZooKeeper nodes by path. Ephemeral nodes are left out."""
 
 
 class Data(msgspec.Struct, frozen=True):
     """The cluster's data in ZooKeeper."""
 
     mesos: Nodes
-    """Paths begin at the masters' own node, which is ""."""
+    """The masters' nodes. Paths are relative to the masters' root node, whose own path is ""."""
     marathon: Nodes
-    """Likewise."""
+    """Marathon's nodes, with paths relative to Marathon's root node."""
     others: Nodes = {}
     """All other nodes."""
     foreign: tuple[str, ...] = ()
-    """Names of trees that are left out, because they belong to another login of ZooKeeper."""
+    """The names of the trees that were left out, because they belong to another ZooKeeper user."""
 
 
 class SavedVolume(msgspec.Struct, frozen=True, kw_only=True):
-    """A persistent volume whose data follow the contents, as a tar stream."""
+    """A persistent volume that the backup includes. Its data follow the contents as a tar stream."""
 
     app: str
     instance: str
     path: str
-    """Its name among the volumes of its instance."""
+    """The path that identifies it among the volumes of its instance."""
     id: str
     host: str
     used_bytes: int | None = None
     is_live: bool = False
-    """Its task was running, so the copy may be inconsistent."""
+    """Whether its task was running during the backup, so that the copy may be inconsistent."""
 
 
 class UnsavedInstance(msgspec.Struct, frozen=True, kw_only=True):
-    """An instance whose volumes a backup was asked to include, and lacks."""
+    """An app's instance whose volumes the backup should have included, but could not."""
 
     app: str
     instance: str
     host: str
-    """The hostname of its agent; "" if it had none."""
+    """The hostname of its agent, or "" if it had none."""
     reason: str
-    """A `partial.Gap`, or one of a later release."""
+    """A value of `partial.Gap`, or an unknown value that a later release has written."""
 
 
 class Contents(msgspec.Struct, frozen=True):
+    """Everything in a backup file except the data of volumes."""
+
     cluster: str
     made: float
-    """Seconds since the epoch."""
+    """When the backup was made, in seconds since the epoch."""
     by: str
-    """user@machine"""
+    """Who made the backup, as `user@machine`."""
     inventory: BackupFile
     files: Mapping[str, BackupFile]
-    """Files that the inventory names, by their path from its folder."""
+    """The files that the inventory refers to, by their paths relative to the inventory's folder."""
     state: Mapping[str, BackupFile]
-    """What the control machine keeps of the cluster, by file name."""
+    """The files in the control machine's state folder for the cluster, by name."""
     data: Data | None = None
-    """None: this is an export of a control machine."""
+    """The cluster's data, or None in a file from `mesosctl state export`."""
     volumes: tuple[SavedVolume, ...] = ()
-    """In the order of the file's streams."""
+    """The saved volumes, in the order of their streams in the file."""
     unsaved: tuple[UnsavedInstance, ...] = ()
-    """Not empty in a partial backup."""
+    """The instances whose volumes are missing. If there are any, the backup is partial."""
 
     @property
     def when(self) -> str:
@@ -97,7 +112,10 @@ class Contents(msgspec.Struct, frozen=True):
 
 @contextmanager
 def writing(path: Path, contents: Contents, passphrase: Secret) -> Iterator[sealed.Writer]:
-    """Write a file for its owner alone, whole or not at all. The block adds its volumes. Raises MesosctlError."""
+    """Write a backup file atomically, readable only by its owner. Raises MesosctlError.
+
+    The body of the `with` statement adds the volumes' streams to the writer. The file appears when it ends.
+    """
     content = zlib.compress(msgspec.msgpack.encode(contents))
     try:
         with replacing_large(path, mode=PRIVATE) as file:
@@ -109,7 +127,7 @@ def writing(path: Path, contents: Contents, passphrase: Secret) -> Iterator[seal
 
 
 def read(data: bytes, passphrase: Secret, path: Path) -> Contents:
-    """Parse the bytes that `sealed.read` returned. Raises RefusedError."""
+    """Decrypt and parse the bytes that `sealed.read` returned. Raises RefusedError."""
     content = sealed.unseal(data, passphrase, path)
     try:
         return msgspec.msgpack.decode(zlib.decompress(content), type=Contents)

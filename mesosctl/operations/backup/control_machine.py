@@ -1,8 +1,14 @@
-"""The files that a control machine has of a cluster: the inventory with the files that it names, keys, known hosts,
-audit log.
+"""Exports and imports the files that the control machine, where mesosctl runs, has about a cluster.
 
-`collect` reads them for a backup. `changes` finds what an import has to write, by content: what is missing, damaged or
-older here. A key that was replaced on either machine does not come back.
+These are the inventory, the files that it refers to, and the cluster's "state folder". That folder holds SSH keys,
+known hosts, users, the audit log and the "vault" (the certificates and passwords). Backups and the files from
+`mesosctl state export` both contain them, and are both called "exports" here.
+
+`collect` reads the files for an export. `plan_import` compares an export with this machine by content, and yields what
+is missing, damaged or older here. `apply` writes those files. An SSH key that either machine has replaced is never
+brought back.
+
+For files that people edit, revision numbers tell which side is newer (see `revisions.py`).
 """
 
 from __future__ import annotations
@@ -40,14 +46,15 @@ from mesosctl.support.text import plural, some
 from mesosctl.tasks.ssh.keys import key_of
 
 MAX_FILE = 1024 * 1024
-"""Bytes of a file that the inventory names: secrets, keys and certificates are smaller."""
+"""The size limit in bytes for exporting a file that the inventory refers to. Secrets and keys are smaller."""
 KEPT = ".before-import"
-"""Suffix of the copy of a replaced file."""
+"""The suffix of the copy that an import keeps of a file that it replaces."""
 REVISIONS = ClusterState(Path()).revisions.name
 OPERATOR_KEY = "operator's key"
 PERSONAL_KEY = "personal-key"
+"""The id with which the user accepts the personal SSH keys in an export: `--accept personal-key`."""
 INVENTORY = "inventory"
-"""Its name among the revisions: each machine may call the file differently."""
+"""The name of the inventory among the revisions. It is fixed, because each machine may name the file differently."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,22 +64,24 @@ class ImportedFile:
     path: Path
     file: BackupFile
     what: str
+    """A description of the change for the user."""
     keeps: bool = False
-    """Whether the present content is kept beside it."""
+    """Whether a copy of the file's current content is kept next to it."""
 
 
 class NamedFiles(NamedTuple):
-    """The files that an inventory names."""
+    """The files that an inventory refers to, grouped by whether an export includes them."""
 
     exported: list[Path]
-    """Those in its folder."""
+    """The small files in the inventory's folder. Only these are exported."""
     personal: list[Path]
-    """Those from ~/.ssh, wherever they are."""
+    """The user's own files from ~/.ssh, including links to them and copies of their keys."""
     others: list[Path]
+    """The files that are outside the inventory's folder, or too large."""
 
 
 def collect(inventory: Path, loaded: Loaded, cluster: DeclaredCluster, data: Data | None = None) -> Contents:
-    """Collect the files of this machine. Raises OSError."""
+    """Return the contents of an export: this machine's files, and the cluster's `data` if given. Raises OSError."""
     folder = inventory.absolute().parent
     contents = Contents(
         cluster=cluster.name,
@@ -85,12 +94,18 @@ def collect(inventory: Path, loaded: Loaded, cluster: DeclaredCluster, data: Dat
         },
         data=data,
     )
+
     notes = BackupFile(revisions.text(_revisions(contents)), contents.made)
     return replace(contents, state={**contents.state, REVISIONS: notes})
 
 
 def folder_for(contents: Contents, inventory: Path | None = None) -> ClusterState:
-    """The folder on this machine of an export's cluster, or of the namesake that `inventory` is known to describe."""
+    """Return the state folder on this machine that belongs to the cluster of an export.
+
+    Several clusters may have the same name, each with its own folder. If `inventory` describes a cluster of that name
+    whose hosts this machine already knows, its folder is used. Otherwise the folder is found by the id in the export's
+    cluster record, or by the export's servers if it has no record.
+    """
     name = contents.cluster
     if inventory and inventory.exists():
         cluster = read_bytes(inventory.read_bytes(), inventory, require_secrets=False).cluster
@@ -100,19 +115,23 @@ def folder_for(contents: Contents, inventory: Path | None = None) -> ClusterStat
             and known_routes(ClusterState(cluster.state_dir)) & folders.routes(cluster.hosts)
         ):
             return ClusterState(cluster.state_dir)
+
     first = namesakes(name)[0]
     record = parse_record(_text(dict(contents.state), first.record.name))
     if not record:
         servers = _text(dict(contents.state), first.members.name).splitlines()
         return likeliest_folder(name, set(servers), inventory or Path())
+
     if own := folder_with_id(name, [record.id]):
         return own
-    # A folder without a record may be this cluster's, from an earlier release. If it is not, its authority is refused.
+    # No folder has this cluster's id. If the first folder has another cluster's record, take an unused one. A folder
+    # without a record may be this cluster's, from an earlier release. If it is not, the import will refuse it, because
+    # its CA differs.
     return next(state for state in folders.further(name) if not known_routes(state)) if read_cached(first) else first
 
 
 def remember(contents: Contents, inventory: Path | None = None) -> None:
-    """Note which revisions this machine has exported, or has imported for `inventory`. Raises MesosctlError."""
+    """Store the revisions of the files that this machine has just exported or imported. Raises MesosctlError."""
     state = folder_for(contents, inventory)
     with state_folder(state):
         noted = _noted(state)
@@ -122,7 +141,7 @@ def remember(contents: Contents, inventory: Path | None = None) -> None:
 
 @contextmanager
 def locked(contents: Contents, inventory: Path) -> Iterator[None]:
-    """Keep operations from using this machine's files of a cluster. Raises RefusedError if one is running."""
+    """Lock this machine's files of the cluster against other operations. Raises RefusedError if one is running."""
     placeholder = DeclaredCluster(
         name=contents.cluster, hosts=(), path=inventory, state_dir=folder_for(contents, inventory).folder
     )
@@ -134,6 +153,7 @@ def locked(contents: Contents, inventory: Path) -> Iterator[None]:
 
 
 def named(inventory: Path, loaded: Loaded) -> NamedFiles:
+    """Sort the existing files that the inventory refers to into exported, personal and other files."""
     folder = inventory.absolute().parent
     paths = sorted({Path(os.path.normpath(path)) for path in loaded.files if path.is_file()})
 
@@ -149,9 +169,10 @@ def named(inventory: Path, loaded: Loaded) -> NamedFiles:
 
 
 def withheld(contents: Contents, inventory: Path, accepted: Collection[str]) -> dict[str, Path]:
-    """The files of an export that an import does not write, by their name in it.
+    """Return the files of an export that an import will not write, as a mapping from their names to local paths.
 
-    Releases up to 0.5.0 exported personal keys. Even if they are accepted, nothing in the user's ~/.ssh is replaced.
+    These are personal SSH keys, which releases up to 0.5.0 exported. The user can accept them, but even then no
+    existing file in the user's ~/.ssh is replaced.
     """
     files = {}
     for name, file in contents.files.items():
@@ -164,13 +185,13 @@ def withheld(contents: Contents, inventory: Path, accepted: Collection[str]) -> 
 
 
 def absent(inventory: Path) -> list[Path]:
-    """The files that an inventory names and this machine lacks, such as tarballs, which are too large for an export."""
+    """Return the files that the inventory refers to but this machine lacks, such as tarballs too large to export."""
     loaded = read_bytes(inventory.read_bytes(), inventory, require_secrets=False)
     return [path for path in loaded.files if not os.path.exists(path)]
 
 
 def summary(contents: Contents, inventory: Path, loaded: Loaded) -> Iterator[str]:
-    """Describe the files of a backup and those that it lacks, a line each."""
+    """Yield a line for each group of files that an export includes, and a "not …" line for each that it lacks."""
     yield f"the inventory {inventory}"
     if contents.files:
         yield f"files that it refers to: {', '.join(contents.files)}"
@@ -194,13 +215,17 @@ def summary(contents: Contents, inventory: Path, loaded: Loaded) -> Iterator[str
 
 
 def registry_names(contents: Contents) -> list[str]:
-    """The registries for which a backup's inventory has logins. The files that it refers to need not be here."""
+    """Return the Docker registries for which the exported inventory has credentials.
+
+    The inventory is parsed as plain YAML, because the files that it refers to may not exist on this machine.
+    """
     with suppress(yaml.YAMLError, KeyError, TypeError):
         return sorted(yaml.safe_load(contents.inventory.content)["docker"]["logins"])
     return []
 
 
 def user_names(contents: Contents) -> list[str]:
+    """Return the names of the active users in an export, or none if its list of users is missing or damaged."""
     with suppress(KeyError, ValueError):
         listed = parse_users(contents.state[ClusterState(Path()).users.name].content)
         return sorted(user.name for user in listed if user.is_active)
@@ -208,17 +233,18 @@ def user_names(contents: Contents) -> list[str]:
 
 
 def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ()) -> Iterator[ImportedFile]:
-    """The files that this machine has to write to have everything of a backup. `inventory` is the path for the
-    inventory.
+    """Yield the files that must be written for this machine to have everything that an export has.
 
-    Raises RefusedError if another cluster's inventory or authority is there, or if the state is damaged or of a later
-    release.
+    `inventory` is the path at which the inventory is to be stored. `accepted` has the ids that the user gave to
+    `--accept`. Raises RefusedError if this machine has another cluster's inventory or CA there, or if the export's
+    files are damaged or come from a later release.
     """
     if marker := _text(dict(contents.state), ClusterState(Path()).format.name):
         raise RefusedError(
             f"the control machine's files are in format {marker.strip()}, which this release does not support",
             fix=f"install the mesosctl of {contents.by}, or a newer one",
         )
+
     loaded = read_bytes(inventory.read_bytes(), inventory, require_secrets=False) if inventory.exists() else None
     if loaded and loaded.cluster and loaded.cluster.name != contents.cluster:
         raise RefusedError(
@@ -226,26 +252,34 @@ def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ())
             where=str(inventory),
             fix="choose another file with --inventory",
         )
+
     state = folder_for(contents, inventory)
     news = _news(contents, _noted(state))
-    # An inventory is not valid either while the secrets that it needs are damaged.
+    # An invalid inventory counts as damaged only if the state folder is intact, because damaged secrets there also make
+    # the inventory invalid.
     is_damaged = bool(loaded and not loaded.cluster and not _is_damaged(state))
     yield from _edited(inventory, contents.inventory, "inventory", is_news=INVENTORY in news, is_damaged=is_damaged)
+
     folder, left_out = inventory.absolute().parent, withheld(contents, inventory, accepted)
     for name, file in contents.files.items():
         path = Path(os.path.normpath(folder / name))
         if path.is_relative_to(folder) and name not in left_out:
             yield from _edited(path, file, "file of the inventory", is_news=f"./{name}" in news)
+
     yield from _vault_files(state, contents, may_replace=vault_merge.OTHER_AUTHORITY in accepted)
     yield from _state(state, contents, has_newer_hosts=state.known_hosts.name in news)
 
 
 def apply(files: Sequence[ImportedFile], contents: Contents, inventory: Path) -> None:
-    """Write the files. Each is whole at any time, so that an interrupted import can be run again. Raises OSError."""
+    """Write the files that `plan_import` has yielded. Raises OSError.
+
+    Each file is replaced atomically, so an interrupted import can simply be run again.
+    """
     state = folder_for(contents, inventory)
     with state_folder(state):
         write_private(state.imported, f"{os.path.realpath(inventory)}\n")
         for change in files:
+            # Remember that this operator's key belongs to the machine that exported it.
             if change.path == state.operator_public:
                 write_private(state.borrowed_key, change.file.content)
             change.path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -257,7 +291,10 @@ def apply(files: Sequence[ImportedFile], contents: Contents, inventory: Path) ->
 
 
 def kept(contents: Contents, inventory: Path, written: Collection[Path]) -> list[Path]:
-    """The inventory and its files that differ from a backup's and stay: they are newer here, or git tracks them."""
+    """Return the inventory and the files that it refers to, if they differ from the export but were not replaced.
+
+    That happens when they are newer on this machine, or when git tracks them.
+    """
     files = {inventory: contents.inventory}
     files |= {Path(os.path.normpath(inventory.absolute().parent / name)): file for name, file in contents.files.items()}
     return [
@@ -268,7 +305,7 @@ def kept(contents: Contents, inventory: Path, written: Collection[Path]) -> list
 
 
 def is_in_git(path: Path) -> bool:
-    """Whether git tracks the file. False if git is not installed."""
+    """Return whether git tracks the file. The result is False if git is not installed."""
     real = path.resolve()
     command = ["git", "--literal-pathspecs", "ls-files", "--error-unmatch", "--", real.name]
     with suppress(OSError):
@@ -282,7 +319,10 @@ def _state_files(cluster: DeclaredCluster) -> list[Path]:
 
 
 def _is_kept(path: Path) -> bool:
-    """Leaves out locks, temporary files, copies and folders with downloads, which are useless elsewhere."""
+    """Return whether an entry of the state folder belongs in an export.
+
+    Locks, hidden and temporary files, kept copies, and folders with downloads are useless on another machine.
+    """
     return (
         path.is_file()
         and not path.name.startswith(".")
@@ -296,11 +336,15 @@ def _file(path: Path) -> BackupFile:
 
 
 def _noted(state: ClusterState) -> dict[str, Revision]:
+    """Return the revisions that this machine has recorded. Looking up an unknown file gives revision 0."""
     return defaultdict(Revision, revisions.parse(_content(state.revisions)))
 
 
 def _news(contents: Contents, noted: dict[str, Revision]) -> dict[str, Revision]:
-    """The revisions in an export that this machine has not seen. One without notes is older than any note."""
+    """Return the revisions in an export that this machine has not seen yet, by file name.
+
+    An export without revision numbers counts as older than any revision that this machine has recorded.
+    """
     is_numbered = REVISIONS in contents.state
     return {
         name: revision
@@ -310,6 +354,7 @@ def _news(contents: Contents, noted: dict[str, Revision]) -> dict[str, Revision]
 
 
 def _revisions(contents: Contents) -> dict[str, Revision]:
+    """Return the revisions of an export's inventory, of the files that it refers to, and of its known_hosts."""
     files = {INVENTORY: contents.inventory, **{f"./{name}": file for name, file in contents.files.items()}}
     files |= {name: file for name, file in contents.state.items() if name == ClusterState(Path()).known_hosts.name}
     notes = contents.state[REVISIONS].content if REVISIONS in contents.state else b""
@@ -319,7 +364,11 @@ def _revisions(contents: Contents) -> dict[str, Revision]:
 def _edited(
     path: Path, file: BackupFile, what: str, *, is_news: bool, is_damaged: bool = False
 ) -> Iterator[ImportedFile]:
-    """A file that people edit. If git tracks it, changes arrive that way, and an export's copy may well be older."""
+    """Yield the import of a file that people edit, if the local one is missing, older, damaged or empty.
+
+    The export's copy never counts as newer if git tracks the file. Changes then arrive through git, and the export may
+    well be behind.
+    """
     is_news = is_news and not is_in_git(path)
     if not path.exists():
         yield ImportedFile(path, file, f"{what}: new")
@@ -334,6 +383,7 @@ def _replaced(path: Path, what: str, how: str) -> str:
 
 
 def _is_damaged(state: ClusterState) -> bool:
+    """Return whether the vault or the list of users in the state folder cannot be read."""
     try:
         vault.read(state)
         users.read(state)
@@ -343,26 +393,33 @@ def _is_damaged(state: ClusterState) -> bool:
 
 
 def _sound_vault(state: ClusterState) -> Vault | None:
-    """None if this machine has none, or if it is damaged."""
+    """Return this machine's vault, or None if it is missing or damaged."""
     with suppress(MesosctlError):
         return vault.read(state)
     return None
 
 
 def _vault_files(state: ClusterState, contents: Contents, *, may_replace: bool) -> Iterator[ImportedFile]:
-    """The certificates and passwords, and the files that are derived from them."""
+    """Yield the imports of the vault, merged with this machine's, and of the files that are derived from it.
+
+    Raises RefusedError if the export's vault is damaged, or if it has an unrelated CA and `may_replace` is false.
+    """
     if state.secrets.name not in contents.state:
         return
+
     try:
         theirs = vault.parse(contents.state[state.secrets.name].content)
     except ValueError:
         what = "the certificates and passwords in the file are damaged; nothing was changed"
         raise RefusedError(what, fix="import another file. If there is none: mesosctl recover secrets") from None
+
     ours = _sound_vault(state)
     merged = vault_merge.merged(ours, theirs, may_replace=may_replace) if ours else theirs
+
     what = "certificates and passwords"
     for path, text in vault.files(state, merged).items():
-        is_theirs = path == state.secrets and merged == theirs  # a later release may have written more fields
+        # Copy the export's file as it is if possible, because a later release may have written more fields.
+        is_theirs = path == state.secrets and merged == theirs
         file = contents.state[path.name] if is_theirs else BackupFile(text.encode(), time.time())
         if not path.exists():
             yield ImportedFile(path, file, f"{what}: new")
@@ -375,19 +432,25 @@ def _vault_files(state: ClusterState, contents: Contents, *, may_replace: bool) 
 
 
 def _state(state: ClusterState, contents: Contents, *, has_newer_hosts: bool) -> Iterator[ImportedFile]:
-    """Everything in the state folder but the vault."""
+    """Yield the imports of everything in the state folder except the vault: first the SSH keys, then the other files.
+
+    `has_newer_hosts` says whether the export's known_hosts is newer than this machine's.
+    """
     theirs = dict(contents.state)
     revoked = {key_of(line) for line in _merged_lines(state.replaced_keys, _text(theirs, state.replaced_keys.name))}
     if record := read_cached(state):
         revoked.update(record.revoked_keys)
+
     for private, public, what in (
         (state.operator_key, state.operator_public, OPERATOR_KEY),
         (state.node_key, state.node_public, "nodes' key"),
     ):
         family = {name: theirs.pop(name) for name in list(theirs) if name.partition(".")[0] == private.name}
         if private == state.operator_key and state.inventories.exists() and not private.exists():
-            continue  # this machine has reached the cluster without one, and need not borrow a colleague's
+            # This machine has reached the cluster without an operator's key, so it need not borrow a colleague's.
+            continue
         yield from _ssh_key(private, public, family, revoked, what)
+
     for name, file in theirs.items():
         if name not in (state.secrets.name, state.authorities.name, state.password.name, REVISIONS):
             yield from _state_file(state, name, file, has_newer_hosts=has_newer_hosts)
@@ -396,7 +459,10 @@ def _state(state: ClusterState, contents: Contents, *, has_newer_hosts: bool) ->
 def _ssh_key(
     private: Path, public: Path, family: dict[str, BackupFile], revoked: Collection[str], what: str
 ) -> Iterator[ImportedFile]:
-    """The `family` of files of the backup's key, if this machine's key is missing, damaged or has been replaced."""
+    """Yield the export's files of one SSH key, if this machine's key is missing, damaged or revoked.
+
+    `key_files` has those files by name. Nothing is yielded if the export's key has been revoked.
+    """
     mine = key_of("\n".join(_lines(public)))
     is_usable = private.name in family and key_of(_text(family, public.name).strip()) not in revoked
     is_damaged = private.exists() and not _content(private).rstrip().endswith(b"PRIVATE KEY-----")
@@ -406,7 +472,11 @@ def _ssh_key(
 
 
 def _state_file(state: ClusterState, name: str, file: BackupFile, *, has_newer_hosts: bool) -> Iterator[ImportedFile]:
-    """Files that both machines have are merged. Any other is the record of an operation in progress here, and stays."""
+    """Yield the import of one file of the state folder, if it adds anything.
+
+    A missing file is copied. If both machines have the file, it is merged if it is of a known kind. Any other file
+    records an operation in progress on this machine, and stays as it is.
+    """
     path, text = state.folder / name, file.content.decode(errors="replace")
     if not path.exists():
         yield ImportedFile(path, file, _described(name, text.splitlines()))
@@ -423,11 +493,12 @@ def _state_file(state: ClusterState, name: str, file: BackupFile, *, has_newer_h
 
 
 def _merged_lines(path: Path, theirs: str) -> list[str]:
+    """Return the lines of a local file, followed by the lines of `theirs` that it lacks."""
     return list(_lines(path) | dict.fromkeys(theirs.splitlines()))
 
 
 def _with_lines(path: Path, lines: list[str]) -> Iterator[ImportedFile]:
-    """The file with these lines, unless it already has them all. A copy is kept if it loses any."""
+    """Yield an import that sets a file to `lines`, unless it has all of them. If it loses a line, a copy is kept."""
     present = _lines(path)
     if added := [line for line in lines if line not in present]:
         merged = BackupFile("".join(f"{line}\n" for line in lines).encode(), time.time())
@@ -435,7 +506,7 @@ def _with_lines(path: Path, lines: list[str]) -> Iterator[ImportedFile]:
 
 
 def _users(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
-    """Both lists merged. A damaged one counts as empty."""
+    """Yield the merged list of users, if it differs from this machine's. A damaged list counts as empty."""
     ours: Users = ()
     with suppress(ValueError):
         ours = parse_users(path.read_bytes())
@@ -445,6 +516,7 @@ def _users(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
 
 
 def _secret_keys(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
+    """Yield the merged keys that encrypt the apps' secrets, if the export has any that this machine lacks."""
     present = path.read_bytes()
     ours = parse_keys(present)
     if (merged := merge_keys(ours, parse_keys(file.content))) != ours:
@@ -453,12 +525,14 @@ def _secret_keys(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
 
 
 def _described(name: str, added: list[str]) -> str:
+    """Return the user's description of what the state file `name` gains, such as "3 host keys"."""
     if name == ClusterState(Path()).secret_keys.name:
         return "keys of the apps' secrets: new"
     if name == ClusterState(Path()).users.name:
         return "users: new"
     if name == ClusterState(Path()).record.name:
         return "the cluster's record: new"
+
     number = len(added)
     words = {
         "known_hosts": ("host key", "host keys"),
@@ -472,7 +546,10 @@ def _described(name: str, added: list[str]) -> str:
 
 
 def _known_hosts(path: Path, file: BackupFile, *, is_newer: bool) -> list[str]:
-    """The lines of both files. If both know a host, the newer file's lines count."""
+    """Return the lines of the local and the exported known_hosts. For a host that both have, the newer file wins.
+
+    `is_newer` says whether the exported file is the newer one.
+    """
     mine, theirs = list(_lines(path)), file.content.decode(errors="replace").splitlines()
     newer, older = (theirs, mine) if is_newer else (mine, theirs)
     known = {name for line in newer for name in _names(line)}
@@ -480,6 +557,7 @@ def _known_hosts(path: Path, file: BackupFile, *, is_newer: bool) -> list[str]:
 
 
 def _names(line: str) -> list[str]:
+    """Return the host names in a known_hosts line, or none for a comment or a line with a marker such as `@revoked`."""
     fields = line.split()
     return fields[0].split(",") if fields and not line.startswith(("#", "@")) else []
 
@@ -491,16 +569,20 @@ def _content(path: Path) -> bytes:
 
 
 def _lines(path: Path) -> dict[str, None]:
+    """Return the lines of a file as an ordered set, which is empty if the file does not exist."""
     with suppress(FileNotFoundError):
         return dict.fromkeys(path.read_text(encoding="utf-8", errors="replace").splitlines())
     return {}
 
 
 def _text(files: dict[str, BackupFile], name: str) -> str:
+    """Return the text of one of an export's files, or "" if it has no such file."""
     return files[name].content.decode(errors="replace") if name in files else ""
 
 
 def _time(line: str) -> str:
+    """Return the time of a line in the audit log for sorting, or "" if the line is damaged."""
     with suppress(ValueError, AttributeError):
         return str(json.loads(line).get("time", ""))
-    return ""  # the last line of a machine that lost power
+    # A machine that lost power may have left an incomplete last line.
+    return ""

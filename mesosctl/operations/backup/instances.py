@@ -1,7 +1,11 @@
-"""Fits the instances of a backup to where their volumes are now, before a restore writes them.
+"""Adapts the Marathon instances in a backup to where their persistent volumes are now, before a restore writes them.
 
-Marathon gives a held instance volumes but no task. So one whose data come from the backup is written with a hold, which
-names the backup and outlasts an interrupted restore, and is released when its volumes have been filled.
+An instance is one running copy of an app or pod, stored as a JSON record in Marathon's state. Marathon gives an
+instance with a "hold" its volumes, but starts no task for it. So every instance whose volumes must be filled from the
+backup is written with a hold, which is released once they are filled. The hold's reason identifies the backup, and the
+hold outlasts an interrupted restore.
+
+In this module, `backup` is the state from the backup file, and `present` is the cluster's current state.
 """
 
 from __future__ import annotations
@@ -19,15 +23,18 @@ from mesosctl.operations.backup.contents import Contents, Data, UnsavedInstance,
 
 Record = Mapping[str, Any]
 RESTORE = "the restore of the backup made "
+"""How the reason of every hold that a restore sets begins."""
 IN_PROGRESS = ("hold", "move", "spare")
-"""The fields of an instance that belong to a command that is at work."""
+"""The fields of an instance that exist only while a command is working on it."""
 PLACE = ("agent", "reservation")
+"""The fields that say where an instance and its volumes are."""
 TASKS = ("task", "others", "crashes")
+"""The fields about an instance's current and earlier tasks."""
 
 
 @dataclass(frozen=True, slots=True)
 class OwnedVolume:
-    """A volume as Marathon's state has it."""
+    """A persistent volume, as Marathon's state describes it."""
 
     app: str
     instance: str
@@ -39,22 +46,23 @@ class OwnedVolume:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Filling:
-    """What a restore may fill."""
+    """Which instances a restore may fill with volume data from the backup."""
 
     reason: str = ""
-    """That of its holds."""
+    """The reason to put into the holds of those instances."""
     saved: Collection[str] = ()
-    """The instances whose volumes the backup has."""
+    """The ids of the instances whose volumes are in the backup."""
     replaced: Collection[str] = ()
-    """Those of them that are filled even if their volumes still exist."""
+    """The saved instances that are filled even if their volumes still exist."""
 
 
 def hold_reason(made: float) -> str:
+    """Return the reason for the holds of a restore. `made` is the time of the backup, which identifies it."""
     return RESTORE + time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(made))
 
 
 def volumes(data: Data) -> Iterator[OwnedVolume]:
-    """The volumes of the bundled Marathon's instances."""
+    """Yield the volumes of all instances that are not decommissioned. Only mesosctl's own Marathon is understood."""
     for _, id, instance in trees.instances(data):
         if instance["goal"] != "Decommissioned" and _has_volumes(instance):
             for volume in instance["reservation"]["volumes"]:
@@ -68,7 +76,7 @@ def volumes(data: Data) -> Iterator[OwnedVolume]:
 
 
 def hosts_by_app(data: Data) -> dict[str, list[str]]:
-    """The agent's hostname of each instance that is meant to run, and has a task or volumes."""
+    """Return, for each app, the agent hostname of every instance that should be running and is placed on an agent."""
     hosts: dict[str, list[str]] = {}
     for _, _, instance in trees.instances(data):
         if instance["goal"] == "Running" and (host := (instance.get("agent") or {}).get("host")):
@@ -77,7 +85,7 @@ def hosts_by_app(data: Data) -> dict[str, list[str]]:
 
 
 def omitted(contents: Contents) -> list[OwnedVolume]:
-    """The volumes whose data a backup lacks."""
+    """Return the volumes that a backup's Marathon state lists, but whose data the backup does not include."""
     saved = {volume.id for volume in contents.volumes}
     return [volume for volume in volumes(contents.data) if volume.id not in saved] if contents.data else []
 
@@ -85,7 +93,10 @@ def omitted(contents: Contents) -> list[OwnedVolume]:
 def starting_empty(
     unsaved: Sequence[UnsavedInstance], restored: Data, present: Data, on_agents: trees.OnAgents
 ) -> list[UnsavedInstance]:
-    """Return those of the instances that a partial backup lacks which will find no volumes after its restore."""
+    """Return the instances that will start with empty volumes after a partial backup is restored.
+
+    These are the `unsaved` ones whose volumes no longer exist in the cluster either.
+    """
     known = trees.agents(present)
     keeping = {
         id
@@ -96,32 +107,41 @@ def starting_empty(
 
 
 def unfilled(data: Data, reason: str = RESTORE) -> set[str]:
-    """The instances that are held for a restore; by default for any."""
+    """Return the ids of the instances that are on hold for the restore with this `reason`, or by default for any."""
     return {id for _, id, instance in trees.instances(data) if _held_for(instance).startswith(reason)}
 
 
 def fitted(backup: Data, present: Data, on_agents: trees.OnAgents, filling: Filling) -> Data:
-    """The backup, whose instances have their present volumes, and are held if those are to be filled."""
+    """Return the backup with its instances adapted to the present cluster.
+
+    An instance that has got other volumes since the backup is pointed to those. An instance whose volumes are in the
+    backup is put on hold for filling if its volumes are lost, were left unfilled by an earlier restore, or are to be
+    replaced.
+    """
     is_same_framework = trees.framework_after(backup, present, on_agents) == trees.framework_id(present)
     current = {id: instance for _, id, instance in trees.instances(present)} if is_same_framework else {}
     known, nodes = trees.agents(present), dict(backup.marathon)
+
     for path, id, stored in trees.instances(backup):
         instance = _without(stored, *IN_PROGRESS)
         now = current.get(id, {})
+        # Volumes that an interrupted restore left unfilled are of use only if this backup can fill them.
         is_unfilled = _held_for(now).startswith(RESTORE)
         is_usable = id in filling.saved or not is_unfilled
         if _has_moved(instance, now) and is_usable and trees.stays(now, known, on_agents):
             instance = _at_present_place(instance, now)
+
         is_lost = not trees.stays(instance, known, on_agents)
         if id in filling.saved and (is_lost or is_unfilled or id in filling.replaced):
             instance = {**(_unplaced(instance, now) if is_lost else instance), "hold": {"reason": filling.reason}}
+
         if instance != stored:
             nodes[path] = Znode(json.dumps(instance).encode())
     return replace(backup, marathon=nodes)
 
 
 def _has_volumes(instance: Record) -> bool:
-    """An unconfirmed reservation may never have been made."""
+    """Return whether an instance has a confirmed reservation. An unconfirmed one may never have been made."""
     return bool((instance.get("reservation") or {}).get("confirmed"))
 
 
@@ -130,19 +150,27 @@ def _held_for(instance: Record) -> str:
 
 
 def _has_moved(instance: Record, now: Record) -> bool:
-    """Whether it has other volumes by now: it has left a host, or an earlier restore has filled new ones."""
+    """Return whether the instance now has other volumes than in the backup.
+
+    That happens if it has moved to another host, or if an earlier restore has filled new volumes.
+    """
     return _has_volumes(now) and now["goal"] != "Decommissioned" and now["reservation"] != instance.get("reservation")
 
 
 def _at_present_place(instance: Record, now: Record) -> Record:
-    """Its present task stays if it runs the definition of the backup."""
+    """Return the backup's instance with its present agent and volumes.
+
+    Its present task is kept too, if it has the same version of the definition and the same goal as in the backup.
+    """
     if (now["app"], now["goal"]) == (instance["app"], instance["goal"]):
         return _without(now, *IN_PROGRESS)
     return {**_unplaced(instance, now), **{field: now[field] for field in PLACE}}
 
 
 def _unplaced(instance: Record, now: Record) -> Record:
-    """Without a task and volumes. Its next task gets an id that none has had."""
+    """Return the instance without its agent, volumes and tasks. Its incarnation is raised, so that task ids stay
+    unique.
+    """
     return {
         **_without(instance, *PLACE, *TASKS),
         "condition": "Reserved" if instance["goal"] == "Stopped" else "Scheduled",

@@ -1,11 +1,11 @@
-"""Reads trees of ZooKeeper as they were at one moment, while their owners keep writing.
+"""Takes a consistent snapshot of trees of ZooKeeper nodes for a backup, while Mesos and Marathon keep writing to them.
 
 Every node is read once, with a watch. After that, only the nodes whose watches have fired are read again. ZooKeeper
-sends a client the event of a change before any answer that comes from a later state. So if no event is outstanding
-after an answer, all that has been read is what the server held when it gave that answer.
+sends a client the event for a change before any response that reflects a later state. So if no event is outstanding
+after a response, the copy equals what the server held when it sent that response.
 
-That takes a pause in the changes of one or two round trips, however large the trees are. It asks nothing of the
-writers, and works with every release of ZooKeeper.
+This needs the writers to pause for only one or two round trips, however large the trees are. It needs no cooperation
+from them, and works with every release of ZooKeeper.
 """
 
 from __future__ import annotations
@@ -22,28 +22,31 @@ from mesosctl.clients.zookeeper import LOGIN, ForeignError
 from mesosctl.operations.backup.contents import Nodes, Znode
 
 AT_ONCE = 256
-"""Requests that wait for an answer."""
+"""The maximum number of requests that are outstanding at a time."""
 _VALUE = re.compile(r".*/registry/[0-9a-f]{2}/[^/]+")
-"""A value of the bundled runtime. Nearly all nodes are, and they never get children, which saves half the requests."""
+"""Matches the path of a node in which mesosctl's own Mesos or Marathon stores a value.
+
+Nearly all nodes are such values. They never have children, so not asking for those saves half the requests.
+"""
 
 Request = tuple[Callable[[str], Any], str]
-"""An asynchronous call of kazoo, and the path for it."""
+"""An asynchronous kazoo function, and the path to call it with."""
 
 
 class _Node(NamedTuple):
     content: Znode
     is_ephemeral: bool
     children: tuple[str, ...]
-    """Their paths."""
+    """The full paths of its children."""
 
 
 class Mirror:
-    """A copy of some trees. After `fill`, each `refresh` brings it closer to the server's state."""
+    """A local copy of some ZooKeeper trees. Call `fill` once, and then `refresh` until `is_current` is true."""
 
     def __init__(self, client: Any, roots: Sequence[str], *, without: Sequence[str] = (), acls: bool = False) -> None:
-        """`client` is a connected client of kazoo. The trees at the paths `without` are left out.
+        """Prepare to copy the trees at `roots`, except the subtrees at `without`. `client` is a connected kazoo client.
 
-        With `acls`, each node has the rights that it had when it was read: no watch fires when they change.
+        With `acls`, each node also gets the ACL that it had when it was read. No watch fires when an ACL changes later.
         """
         self._client = client
         self._without = without
@@ -52,26 +55,28 @@ class Mirror:
         self._unread = set(roots)
         self._changed: set[str] = set()
         self._events: list[WatchedEvent] = []
-        """Only kazoo's thread for callbacks uses this list."""
+        """The watch events that have not been processed yet. Only kazoo's callback thread touches this list."""
 
     @property
     def is_current(self) -> bool:
-        """Whether the copy is what the server held when it last answered."""
+        """Whether the copy equals what the server held when it sent its last response."""
         return not self._unread and not self._changed
 
     def fill(self) -> None:
-        """Read every node once, each at its own time. Raises ForeignError and KazooException."""
+        """Read every node once. The copy may still be inconsistent afterwards. Raises ForeignError or
+        KazooException.
+        """
         while self._unread:
             self._update(self._unread)
         self._changed = self._take_changes()
 
     def refresh(self) -> None:
-        """Read the nodes that are new or have changed. Raises as `fill` does."""
+        """Read the nodes that are new or have changed. Raises like `fill`."""
         self._update(self._unread | self._changed)
         self._changed = self._take_changes()
 
     def tree(self, root: str) -> Nodes:
-        """The nodes that are not ephemeral, by path from the root, parents first."""
+        """Return the persistent nodes under `root`, by their paths relative to it, with parents before children."""
         return {path.removeprefix(root): node.content for path, node in self._walk(root)}
 
     def _walk(self, root: str) -> Iterator[tuple[str, _Node]]:
@@ -82,6 +87,9 @@ class Mirror:
             level = [child for _, node in nodes for child in node.children]
 
     def _update(self, paths: set[str]) -> None:
+        """Read these nodes into the copy, drop those that no longer exist, and note their unknown children as
+        unread.
+        """
         read = self._read(sorted(paths))
         for path in paths:
             self._nodes.pop(path, None)
@@ -89,7 +97,10 @@ class Mirror:
         self._unread = {child for node in read.values() for child in node.children if child not in self._nodes}
 
     def _read(self, paths: Sequence[str]) -> dict[str, _Node]:
-        """The nodes that exist. All requests leave together, so that the last answer follows the first closely."""
+        """Read these paths from the server, set watches on them, and return the nodes that exist.
+
+        All requests are sent together, so that little time passes between the first response and the last.
+        """
         get, get_acls, get_children = self._get, self._client.get_acls_async, self._get_children
         requests: list[Request] = [(get_acls, path) for path in paths if self._with_acls]
         requests += [(get_children, path) for path in paths if not _VALUE.fullmatch(path)]
@@ -102,10 +113,12 @@ class Mirror:
                 continue
             data, stat = answered[get, path]
             names = answered.get((get_children, path), ())
-            if stat.numChildren and _VALUE.fullmatch(path):  # another program's node, which only looks like a value
+            # Another program's node may only look like a value, and have children after all.
+            if stat.numChildren and _VALUE.fullmatch(path):
                 (names,) = answers([(get_children, path)], may_fail=(NoNodeError,))
             rights = answered.get((get_acls, path), ((), None))
-            if names is None or rights is None:  # it did not exist all the time, and its parent's watch will say so
+            # The node was created or deleted between the requests. Its parent's watch will report that.
+            if names is None or rights is None:
                 continue
 
             acl = tuple((entry.perms, entry.id.scheme, entry.id.id) for entry in rights[0])
@@ -123,9 +136,10 @@ class Mirror:
         self._events.append(event)
 
     def _take_changes(self) -> set[str]:
-        """The paths of all events that came before the last answer.
+        """Return the paths of all watch events that arrived before the last response, and forget those events.
 
-        kazoo delivers events on a thread of its own, which may lag behind the answers. So they are collected there.
+        kazoo delivers events on its own thread, which may lag behind the responses. So the events are collected by a
+        callback on that thread, which runs after all earlier ones.
         """
         events: list[WatchedEvent] = []
         is_taken = threading.Event()
@@ -138,17 +152,23 @@ class Mirror:
         self._client.handler.dispatch_callback(Callback("watch", take, ()))
         is_taken.wait()
 
-        if any(event.path is None for event in events):  # the watches have ended with their connection
+        # An event without a path means that the connection, and with it all watches, has ended.
+        if any(event.path is None for event in events):
             raise ConnectionLoss
         return {event.path for event in events}
 
 
 def answers(requests: Sequence[Request], *, may_fail: tuple[type[KazooException], ...] = ()) -> list[Any]:
-    """The answer to each request; None for one that failed with one of these errors."""
+    """Send the requests in batches, and return their results in order.
+
+    A request that fails with one of the errors in `may_fail` has the result None. Raises ForeignError if ZooKeeper
+    denies access to a node.
+    """
     received: list[Any] = []
     for start in range(0, len(requests), AT_ONCE):
         sent = [(path, ask(path)) for ask, path in requests[start : start + AT_ONCE]]
-        sent[-1][1].wait()  # answers come in order, so an error leaves no request outstanding
+        # Responses arrive in order. Waiting for the last ensures that an error leaves no request outstanding.
+        sent[-1][1].wait()
         for path, result in sent:
             try:
                 received.append(result.get())

@@ -1,4 +1,9 @@
-"""Partial backups: which instances a backup must leave out, and what the operator is told about them."""
+"""Decides which persistent volumes a backup must leave out, and explains that to the operator.
+
+To save a volume consistently, a backup briefly stops the app's instance that uses it. If another instance with a volume
+is already unavailable, stopping one more could take a replicated database down. The backup then leaves volumes out, and
+is called "partial". A `Gap` is the reason why one instance was left out.
+"""
 
 from __future__ import annotations
 
@@ -20,11 +25,11 @@ class Gap(StrEnum):
     UNAVAILABLE = "unavailable"
     """No agent reported them, usually because their host was down."""
     NOT_STOPPED = "not-stopped"
-    """Another instance was unavailable, and this one might have been a second member of the same database."""
+    """Another instance was unavailable. This one was not stopped, in case both belong to the same database."""
     CUT_SHORT = "cut-short"
     """An instance that was stopped earlier did not come back, or a host failed during the backup."""
     BEING_RESTORED = "being-restored"
-    """A restore had filled them only in part."""
+    """An unfinished restore had filled the volumes only in part."""
 
 
 _EXPLANATIONS: dict[str, str] = {
@@ -36,9 +41,10 @@ _EXPLANATIONS: dict[str, str] = {
 
 
 def may_stop(app: str, selection: Collection[str], unavailable_apps: Collection[str]) -> bool:
-    """Whether the operator has agreed to stop an app although instances of `unavailable_apps` are missing.
+    """Return whether `app` may be stopped for the backup, although instances of `unavailable_apps` are down.
 
-    A group does not count if it contains one of those. It may be the group of a database's members, in a nightly job.
+    If any are down, the operator must have selected the app, by its id or by a group. A group does not count if it also
+    contains an unavailable app: a nightly job may select the group of all members of a database.
     """
     if not unavailable_apps:
         return True
@@ -52,7 +58,7 @@ def may_stop(app: str, selection: Collection[str], unavailable_apps: Collection[
 
 
 def describe_gaps(unsaved: Sequence[UnsavedInstance]) -> Iterator[str]:
-    """Yield a line for each reason, with all its apps and their hosts."""
+    """Yield a line for each reason why instances were left out, with the affected apps and their hosts."""
     for reason in dict.fromkeys(instance.reason for instance in unsaved):
         affected = [instance for instance in unsaved if instance.reason == reason]
         places = {f"{instance.app} on {instance.host}" if instance.host else instance.app for instance in affected}
@@ -60,7 +66,10 @@ def describe_gaps(unsaved: Sequence[UnsavedInstance]) -> Iterator[str]:
 
 
 def build_error(file: Path, written: BackupWritten, cause: MesosctlError | None) -> MesosctlError:
-    """Return the error that says what a file has and lacks. `cause` is that of an instance that did not come back."""
+    """Return the error that tells the operator what a written backup includes and lacks, and what to do.
+
+    `cause` is the error of an instance that did not come back after it was stopped, if there was one.
+    """
     unsaved = written.contents.unsaved
     saved_apps = sorted({volume.app for volume in written.contents.volumes})
     volumes = f"the volumes of {some(saved_apps, 'in all')}" if saved_apps else "no volume"
@@ -76,6 +85,8 @@ def build_error(file: Path, written: BackupWritten, cause: MesosctlError | None)
 
 
 def _advise(unsaved: Sequence[UnsavedInstance]) -> Iterator[str]:
+    """Yield a piece of advice for each kind of gap among the unsaved instances."""
+
     def having(gap: Gap) -> list[UnsavedInstance]:
         return [instance for instance in unsaved if instance.reason == gap]
 

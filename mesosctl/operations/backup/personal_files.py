@@ -1,6 +1,8 @@
-"""Keeps the SSH keys of a person out of backups and exports, which colleagues and CI jobs get to read.
+"""Recognises a person's own SSH keys, to keep them out of backups and exports, which colleagues and CI jobs can read.
 
-A file's place says little about its owner: the inventory may be in the home directory, or name a link.
+A file's path alone says little about whose key it is. The inventory may be in the home directory, and may refer to a
+link to a key or to a copy of it. So these functions also follow links and compare contents. "Own folder" means the
+user's ~/.ssh.
 """
 
 from __future__ import annotations
@@ -15,11 +17,15 @@ from mesosctl.model import NODE_KEY
 
 FOLDER = ".ssh"
 MAX_KEY = 1024 * 1024
-"""Bytes of a file that may be a key."""
+"""The size in bytes above which a file is not taken for a key."""
 
 
 def is_personal(path: Path) -> bool:
-    """Whether a file is in the user's ~/.ssh under any name, is a copy of a key there, or a key in another `.ssh`."""
+    """Return whether a file is personal, and so must not be exported.
+
+    That is any file in the user's ~/.ssh or linked with one there, a copy of a private key from there, and a private
+    key in any other `.ssh` folder.
+    """
     if is_in_own_folder(path):
         return True
     key = _key_in(path)
@@ -28,9 +34,11 @@ def is_personal(path: Path) -> bool:
 
 
 def is_borrowed_identity(path: Path) -> bool:
-    """Whether a key in the state folder is really the user's own: a link into ~/.ssh, or one of its `id_*` keys.
+    """Return whether a key in the cluster's state folder is really the user's personal key.
 
-    The opposite is common and harmless: a master has the nodes' key in ~/.ssh, and users link to the operator's there.
+    It is if it is a link into ~/.ssh, or a copy of one of the `id_*` keys there. The reverse cases are common and
+    harmless, and do not count: a master has the cluster's nodes' key in its ~/.ssh, and users put a link to the
+    cluster's operator's key there.
     """
     key = _key_in(path)
     if not key:
@@ -44,12 +52,12 @@ def is_borrowed_identity(path: Path) -> bool:
 
 
 def is_in_own_folder(path: Path) -> bool:
-    """Whether a path leads into the user's ~/.ssh, or to a file that has a link there."""
+    """Return whether a path leads into the user's ~/.ssh, or to a file that has a link there."""
     return _is_below_own_folder(path) or (path.exists() and any(map(path.samefile, _own_files())))
 
 
 def is_exported_key(name: str, content: bytes) -> bool:
-    """Whether a file of an export, by its path from the inventory, is a key that was taken from a `.ssh` folder."""
+    """Return whether a file in an export is a private key from a `.ssh` folder. `name` is its path in the export."""
     return FOLDER in PurePath(name).parts and _is_key(content)
 
 
@@ -59,7 +67,11 @@ def _is_below_own_folder(path: Path) -> bool:
 
 
 def _own_folders() -> set[Path]:
-    """OpenSSH takes the home directory from the user database, not from $HOME. With sudo there are two users."""
+    """Return every folder that may be the user's ~/.ssh.
+
+    There can be several. OpenSSH takes the home directory from the user database and not from $HOME, and under sudo
+    there are two users.
+    """
     homes = {os.path.expanduser("~")}
     with suppress(KeyError):
         homes.add(pwd.getpwuid(os.getuid()).pw_dir)
@@ -69,7 +81,7 @@ def _own_folders() -> set[Path]:
 
 
 def _own_files() -> Iterator[Path]:
-    """Links to folders are followed, but each folder is read only once."""
+    """Yield all files in the user's ~/.ssh. Links to folders are followed, unless they lead back up or in a circle."""
     seen: set[str] = set()
     for own_folder in _own_folders():
         for folder, subfolders, names in os.walk(own_folder, followlinks=True):
@@ -83,7 +95,7 @@ def _own_files() -> Iterator[Path]:
 
 
 def _key_in(path: Path) -> bytes:
-    """The private key in a file without white space, or nothing."""
+    """Return the private key in a file with all white space removed, or b"" if the file has none or is unreadable."""
     with suppress(OSError):
         if path.stat().st_size <= MAX_KEY and _is_key(content := path.read_bytes()):
             return b"".join(content.split())

@@ -1,7 +1,8 @@
-"""Writes a backup, and keeps the file that it replaces if the new one could not stand in for it.
+"""Writes a backup over an earlier one, and keeps the earlier file if it has something that the new one lacks.
 
-The files are compared, not the cluster's health: between the loss of all hosts and the restore, a nightly run finds a
-healthy cluster that is empty. A kept file has a name of its own, which no later run writes to.
+The decision compares the two files, and does not depend on the cluster's health. After all hosts were lost and
+reinstalled, a nightly backup would find a healthy but empty cluster, and must not overwrite the only good backup. A
+kept file gets a new name with a timestamp, which no later run writes to.
 """
 
 from __future__ import annotations
@@ -27,6 +28,8 @@ SUFFIX = ".kept-"
 
 @dataclass(frozen=True, slots=True)
 class KeptBackup:
+    """An earlier backup that was kept under a new name, and the reason why."""
+
     path: Path
     reason: str
 
@@ -34,37 +37,48 @@ class KeptBackup:
 def write_over(
     path: Path, new: Contents, passphrase: Secret, add_volumes: Callable[[sealed.Writer], None] = lambda writer: None
 ) -> KeptBackup | None:
-    """Write a backup, whole or not at all. Returns the previous file if that was kept. Raises MesosctlError."""
+    """Write a backup atomically, and return the previous file if it had to be kept. Raises MesosctlError.
+
+    `add_volumes` is called to append the data of volumes.
+    """
     with contents.writing(path, new, passphrase) as writer:
         add_volumes(writer)
         return _keep_if_needed(path, new, passphrase)
 
 
 def _keep_if_needed(path: Path, new: Contents, passphrase: Secret) -> KeptBackup | None:
-    """Give the file another name just before `new` takes its place, unless that loses nothing. Raises OSError."""
+    """Give the existing file another name just before `new` replaces it, unless nothing would be lost. Raises
+    OSError.
+    """
     if not path.exists() or not (reason := _why_needed(path, new, passphrase)):
         return None
+
     kept = next(name for name in _names(path) if not name.exists())
     try:
-        kept.hardlink_to(path.resolve())  # so `path` stays if the new file fails at the last moment
+        # With a hard link, `path` still exists if writing the new file fails at the last moment.
+        kept.hardlink_to(path.resolve())
     except OSError:  # FAT and some network file systems have no links
         path.rename(kept)
     return KeptBackup(kept, reason)
 
 
 def kept_beside(path: Path) -> list[Path]:
-    """The earlier files of this name that were kept, oldest first."""
+    """Return the earlier backups that were kept when `path` was overwritten, oldest first."""
     return sorted(path.parent.glob(f"{glob.escape(path.name)}{SUFFIX}*"))
 
 
 def _names(path: Path) -> Iterator[Path]:
+    """Yield possible names for keeping the file: one with its modification time, and then numbered variants of that."""
     name = path.name + SUFFIX + time.strftime("%Y%m%d-%H%M%S", time.localtime(path.stat().st_mtime))
     yield path.with_name(name)
     yield from (path.with_name(f"{name}.{number}") for number in itertools.count(2))
 
 
 def _why_needed(path: Path, new: Contents, passphrase: Secret) -> str:
-    """Return all reasons to keep the file at `path`; "" if there is none. Whoever tidies up relies on them."""
+    """Return why the backup at `path` must be kept, or "" if `new` can replace it.
+
+    The text lists everything that the new backup lacks, because the operator relies on it when deleting kept files.
+    """
     try:
         old = contents.read(sealed.read(path), passphrase, path)
     except RefusedError as error:
@@ -72,11 +86,13 @@ def _why_needed(path: Path, new: Contents, passphrase: Secret) -> str:
     if old.cluster != new.cluster:
         return f"it belongs to the cluster {old.cluster}"
 
-    # Names are compared, because an app that was started to try the new hosts is no substitute for the lost ones.
+    # Compare names, not numbers: an app that was started to test the new hosts does not replace the lost apps. A kind
+    # counts as missing if the new backup has none of the old names.
     before, after = _valuables(old), _valuables(new)
     missing = [kind for kind, names in before.items() if names and names.isdisjoint(after[kind])]
 
-    # Each volume counts, and by its id: an app that was created again has the same name and an empty volume.
+    # Every single volume counts. Compare ids, because an app that was created again has the same name but an empty
+    # volume.
     saved = {volume.id for volume in new.volumes}
     if apps := sorted({volume.app for volume in old.volumes if volume.id not in saved}):
         missing.append(f"volume data for {some(apps, 'in all')}")
@@ -84,6 +100,7 @@ def _why_needed(path: Path, new: Contents, passphrase: Secret) -> str:
 
 
 def _valuables(backup: Contents) -> dict[str, set[str]]:
+    """Return the names of a backup's apps and jobs by kind, and the cluster's name if the backup has the CA's key."""
     return {
         "apps": set(trees.apps(backup.data)) if backup.data else set(),
         "jobs": set(trees.jobs(backup.data)) if backup.data else set(),

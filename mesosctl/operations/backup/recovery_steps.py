@@ -1,4 +1,8 @@
-"""Steps that `restore` and the recoveries share. They do without the agents that cannot be reached."""
+"""Helpers with which `mesosctl restore` and the `recover` commands stop and start the cluster's services.
+
+A `Step` is a unit of work that is applied to hosts. Unlike in other operations, a failure on a host that runs only an
+agent does not stop the operation, because a recovery must work while some agents are unreachable.
+"""
 
 from __future__ import annotations
 
@@ -18,32 +22,39 @@ from mesosctl.tasks import Stage
 from mesosctl.tasks.zookeeper import configuration
 
 BEFORE_MARATHON = ("zookeeper", "masters", "names", "agents")
-"""Stages of `start-cluster`."""
+"""The stages of `start-cluster` that come before Marathon is started."""
 DECISIVE = {Role.ZOOKEEPER, Role.MASTER, Role.MARATHON}
-"""Roles of hosts without which nothing is recovered."""
+"""The roles of the hosts that a recovery cannot do without."""
 
 
 def stop(*names: str) -> list[Step]:
-    """The steps that stop these services. Tasks keep running."""
+    """Return the steps that stop the services with these names. Tasks keep running."""
     return [step for step in services.stop_steps() if step.stage.name in names]
 
 
 def stop_clients() -> list[Step]:
-    """A ZooKeeper that has lost its data refuses every client that has seen later ones, until the client restarts."""
+    """Return the steps that stop ZooKeeper's clients: Marathon, the agents and the masters.
+
+    A ZooKeeper that has lost data refuses any client that has seen later transactions, until that client restarts.
+    """
     return stop("marathon", "mesos-agent", "mesos-master")
 
 
 def start(context: ClusterReader) -> PlannedRun:
-    """Return the start of all services, in a context that accepts it if ZooKeeper has lost all its data."""
+    """Return the run that starts all services. If ZooKeeper has lost all its data, the run accepts that loss."""
     return PlannedRun(context.accepting(*_list_losses_to_accept(context)), services.start_steps())
 
 
 def _list_losses_to_accept(context: ClusterReader) -> list[str]:
+    """Return the id of the refusal about lost ZooKeeper data if that refusal applies, so that it can be overridden."""
     return [disasters.LOST_DATA] if disasters.lost_data(context.cluster, context.facts) else []
 
 
 def start_zookeeper(context: ClusterWriter, otherwise: str) -> ClusterWriter:
-    """Start ZooKeeper, also without any data. Returns the context in which that loss is accepted."""
+    """Start ZooKeeper, even if it has no data, and return a context in which that loss is accepted.
+
+    `otherwise` is the advice that the user gets if it fails.
+    """
     context = context.accepting(*_list_losses_to_accept(context))
     directories = Step(Stage("directories", "ZooKeeper's directories", ()), _lost_with_data)
     run_steps(context, [directories, services.start_steps()[0]], otherwise)
@@ -51,17 +62,25 @@ def start_zookeeper(context: ClusterWriter, otherwise: str) -> ClusterWriter:
 
 
 def _lost_with_data(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return a server's directories and `myid`. The rest of its configuration is left to `bootstrap`."""
+    """Return the resources that a ZooKeeper server loses together with its data: its directories and `myid`.
+
+    The rest of its configuration is left to `bootstrap`.
+    """
     declared = configuration.resources(cluster, host, facts)
     myid = [item for item in declared if isinstance(item, File) and item.path.endswith("/myid")]
     return [*(item for item in declared if isinstance(item, Directory)), *myid]
 
 
 def run_steps(context: ClusterWriter, steps: Sequence[Step], otherwise: str) -> None:
-    """Raises MesosctlError that ends with `otherwise`, unless only agents failed."""
+    """Apply the steps to the hosts, and only warn about failures on hosts that are not servers.
+
+    If a host with ZooKeeper, a master or Marathon fails, raise MesosctlError with `otherwise` as its advice. That
+    advice is also shown after an interruption.
+    """
     report = context.apply_steps(steps)
     if report.interrupted:
         context.events.warn(f"\n{otherwise}")
+
     decisive = {name: host for name, host in report.hosts.items() if context.cluster.host(name).roles & DECISIVE}
     raise_if_failed(replace(report, hosts=decisive), otherwise)
     if report.failures:

@@ -1,8 +1,8 @@
-"""Tells which of two machines has the later content of a file that people edit. File times cannot: copies and
-checkouts change them.
+"""Revision numbers that tell which of two control machines has the newer version of a file that people edit.
 
-A machine notes the digest of each such file when it exports or imports, with a number that grows whenever the content
-has changed since. The notes travel with the export.
+`mesosctl state import` needs this for files such as the inventory. Modification times would not work, because copying
+and checking out change them. Instead, a machine records each file's digest whenever it exports or imports, together
+with a number that grows when the content has changed since the last time. These "notes" are included in the export.
 """
 
 from __future__ import annotations
@@ -14,21 +14,23 @@ from typing import NamedTuple
 
 
 class Revision(NamedTuple):
+    """One version of a file: how many changes have been recorded, and the SHA-256 of its content."""
+
     number: int = 0
     digest: str = ""
 
     def of(self, content: bytes) -> Revision:
-        """The revision of a file that had this one when it was last noted."""
+        """Return the revision for a file's current `content`: this one if it is unchanged, and otherwise the next."""
         digest = hashlib.sha256(content).hexdigest()
         return self if digest == self.digest else Revision(self.number + 1, digest)
 
     def is_news_to(self, noted: Revision) -> bool:
-        """Whether a machine that has noted another revision has not seen this one yet."""
+        """Return whether this revision is new to a machine whose own recorded revision is `noted`."""
         return self.number >= noted.number and self != noted
 
 
 def parse(notes: bytes) -> dict[str, Revision]:
-    """The revisions by file; none if the notes are missing or damaged."""
+    """Return the revisions by file name, or none if the notes are missing or damaged."""
     try:
         return {name: Revision(int(number), str(digest)) for name, (number, digest) in json.loads(notes).items()}
     except (ValueError, TypeError, AttributeError):
@@ -36,7 +38,7 @@ def parse(notes: bytes) -> dict[str, Revision]:
 
 
 def current(notes: bytes, files: Mapping[str, bytes]) -> dict[str, Revision]:
-    """The revisions of files that may have been edited since the notes were written."""
+    """Return the current revision of each file, which may have been edited since the notes were written."""
     noted = parse(notes)
     return {name: noted.get(name, Revision()).of(content) for name, content in files.items()}
 

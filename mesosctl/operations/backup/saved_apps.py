@@ -1,4 +1,9 @@
-"""Single apps and pods of a backup: their definitions, and which of the file's streams belong to which instance."""
+"""Extracts individual apps and pods from a backup, for `mesosctl restore --app`.
+
+A backup holds Marathon's whole state (`Data`) as records by key, and the data of persistent volumes as streams.
+`select` turns the chosen apps into `SavedApp` objects, each with its definition and the saved volumes of each of its
+instances.
+"""
 
 from __future__ import annotations
 
@@ -24,22 +29,26 @@ GROUP = "group:"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SavedInstance:
+    """An instance of an app or pod whose volumes are in the backup."""
+
     id: str
     hostname: str
-    """The lasting host name of its container, under which a program may have filed its data; "" if it had none."""
+    """The stable host name of its container, or "" if it had none. A program may have stored its data under this
+    name.
+    """
     is_suspended: bool
     volumes: Sequence[SavedVolume]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SavedApp:
-    """An app or a pod."""
+    """An app or a pod from a backup."""
 
     spec: RunSpec
     instances: Sequence[SavedInstance]
-    """Those whose data the backup has, the running ones first."""
+    """The instances whose volumes are in the backup, with the running ones first."""
     lacks_data: bool
-    """It had volumes that the backup does not include."""
+    """Whether it had volumes that the backup does not include."""
 
     @property
     def id(self) -> str:
@@ -55,7 +64,10 @@ class SavedApp:
 
     @property
     def definition(self) -> Spec:
-        """As a file would have it. An upgrade strategy that nobody has asked for would count as a request."""
+        """The definition as a user would write it in a file.
+
+        A default upgrade strategy is left out, because Marathon would take it for one that the user has asked for.
+        """
         if isinstance(self.spec, Pod):
             shown = pod_json(self.spec)
             holder, strategy = shown.get("scheduling", {}), "upgrade"
@@ -68,7 +80,11 @@ class SavedApp:
 
 
 def select(data: Data, volumes: Sequence[SavedVolume], selection: Collection[str]) -> list[SavedApp]:
-    """Return the apps and pods that these ids name or contain. Raises RefusedError."""
+    """Return the backup's apps and pods that `selection` lists, by their own ids or by those of their groups.
+
+    `volumes` are the backup's saved volumes. Raises RefusedError if the backup is damaged or comes from Apache's
+    Marathon, or if a selected id matches nothing.
+    """
     ids = sorted(trees.apps(data))
     if ids and trees.REGISTRY not in data.marathon:
         raise RefusedError(
@@ -92,7 +108,7 @@ def select(data: Data, volumes: Sequence[SavedVolume], selection: Collection[str
 
 
 def groups(data: Data, selection: Collection[str]) -> Iterator[Spec]:
-    """Yield the selected groups with their dependencies, parents first."""
+    """Yield the definitions of the selected groups, with their dependencies but without members, parents first."""
     for key, record in sorted(trees.records(data).items()):
         id = key.removeprefix(GROUP)
         if key.startswith(GROUP) and id != "/" and is_selected(id, selection):
@@ -100,7 +116,9 @@ def groups(data: Data, selection: Collection[str]) -> Iterator[Spec]:
 
 
 def with_only(data: Data, kept: Collection[RunSpec]) -> Data:
-    """Return a backup that has nothing but these definitions, in place of its own for the same ids."""
+    """Return a copy of the backup's data that contains only the `kept` definitions, instead of its own versions of
+    them.
+    """
     records = trees.records(data)
     changes: dict[str, Any] = dict.fromkeys(records)
     for spec in kept:
@@ -110,10 +128,12 @@ def with_only(data: Data, kept: Collection[RunSpec]) -> Data:
 
 
 def _key(records: Mapping[str, Any], id: str) -> str:
+    """Return the key of the record that holds the current version of an app or pod."""
     return f"app:{id}" if f"app:{id}" in records else f"pod:{id}"
 
 
 def _spec(records: Mapping[str, Any], id: str) -> RunSpec:
+    """Return the current definition of an app or pod. Raises RefusedError if its record is invalid."""
     key = _key(records, id)
     record = records[f"{key}@{records[key]}"]
     try:
@@ -123,13 +143,15 @@ def _spec(records: Mapping[str, Any], id: str) -> RunSpec:
 
 
 def _instances(records: Mapping[str, Any], volumes: Sequence[SavedVolume], app: str) -> list[SavedInstance]:
+    """Return the instances of an app whose volumes were saved, with the running ones first."""
     ids = (volume.instance for volume in volumes if volume.app == app)
     stored = {id: records.get(trees.INSTANCE + id, {}) for id in ids}
     hostnames = [record.get("hostname") or "" for record in stored.values()]
 
     saved = []
     for (id, record), hostname in zip(stored.items(), hostnames, strict=True):
-        is_own_name = hostnames.count(hostname) == 1  # one that they share comes from the definition
+        # A host name that several instances share comes from the definition, and not from the instance.
+        is_own_name = hostnames.count(hostname) == 1
         saved.append(
             SavedInstance(
                 id=id,

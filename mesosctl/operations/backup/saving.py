@@ -1,4 +1,9 @@
-"""`backup` and `state export`: collects what a file will hold, and writes one that has no volumes."""
+"""The parts that `mesosctl backup` and `mesosctl state export` share: collecting a file's contents, and writing it.
+
+Both write an encrypted file with the inventory and the control machine's files about the cluster. A backup also has the
+cluster's data from ZooKeeper. `SaveFile` writes a file without persistent volumes; a backup with volumes needs the
+hosts, and is written elsewhere.
+"""
 
 from __future__ import annotations
 
@@ -27,20 +32,26 @@ from mesosctl.settings.problem import InvalidInventory
 class SavePlan(Plan):
     contents: Contents
     replaces: bool
-    """Whether the file exists."""
+    """Whether an earlier backup exists at the target path."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BackupWritten(Outcome):
+    """The outcome of writing a backup or an export."""
+
     contents: Contents
-    """What the file holds. That is less than was planned if a backup had to end early."""
+    """What the file contains. This is less than was planned if the backup had to end early."""
     size: int
     kept: previous.KeptBackup | None
+    """The earlier file, if it was kept under another name because the new one lacks something."""
     pauses: Sequence[Pause] = ()
+    """The periods for which instances were stopped to copy their volumes."""
 
 
 @dataclass
 class SaveFile(LocalOperation[SavePlan, BackupWritten]):
+    """Writes a backup or an export that has no volumes, and asks before replacing an earlier one."""
+
     file: Path
     contents: Contents
     ask_passphrase: Callable[[], Secret]
@@ -58,6 +69,7 @@ class SaveFile(LocalOperation[SavePlan, BackupWritten]):
 def record_written(
     file: Path, contents: Contents, kept: previous.KeptBackup | None, pauses: Sequence[Pause] = ()
 ) -> BackupWritten:
+    """Record on this machine which revisions of its files were exported, and return the outcome."""
     control_machine.remember(contents)
     return BackupWritten(contents=contents, size=file.stat().st_size, kept=kept, pauses=pauses)
 
@@ -65,10 +77,14 @@ def record_written(
 def collect(
     inventory: Path, cluster: DeclaredCluster | None = None, data: Data | None = None
 ) -> tuple[Contents, list[str]]:
-    """Return what a file will hold, and lines that describe this machine's part. Raises MesosctlError."""
+    """Return the contents for a new file, and lines that describe which of this machine's files it includes.
+
+    Raises MesosctlError if the inventory is invalid or a file cannot be read.
+    """
     loaded = read(inventory, require_secrets=cluster is not None, uses_proxy=False)
     if loaded.cluster is None:
         raise InvalidInventory(inventory, loaded.problems)
+
     try:
         contents = control_machine.collect(inventory, loaded, cluster or loaded.cluster, data)
     except OSError as error:
@@ -77,7 +93,10 @@ def collect(
 
 
 def check_target(file: Path) -> bool:
-    """Return whether a backup there would replace another. Raises RefusedError for another kind of file."""
+    """Return whether writing to `file` would replace an earlier backup.
+
+    Raises RefusedError if the folder does not exist, or if the file exists and is not a backup.
+    """
     if not file.parent.is_dir():
         raise RefusedError("the folder does not exist", where=str(file.parent), fix="create it, or choose another file")
     if not file.exists():
@@ -89,18 +108,25 @@ def check_target(file: Path) -> bool:
 
 
 def cluster_data(context: ClusterReader, *, dry_run: bool) -> Data:
-    """Read ZooKeeper, and bring this machine's files up to date with the cluster."""
+    """Return the cluster's data from ZooKeeper, and update this machine's users and secret keys from the cluster.
+
+    Raises RefusedError if a restore is unfinished, or if ZooKeeper has lost its data.
+    """
     require_vault(context.cluster)
     with znodes.connected(context.cluster) as zookeeper:
         data = trees.read(zookeeper, context.cluster)
+
     if trees.interrupted(data) is not None or instances.unfilled(data):
         raise RefusedError("a restore of this cluster was interrupted", fix="finish it first: mesosctl restore FILE")
+    # A cluster without apps may have lost its data, and must then not be backed up as if it were empty.
     if not trees.apps(data):
         with replace(context, action="backup").open_run() as run:
             run.gather()
         if loss := lost_data(context.cluster, run.facts):
             refuse([loss])
-    if not dry_run:  # another control machine may have changed the users
+
+    # Another control machine may have changed the users.
+    if not dry_run:
         users.keep(replace(context.cluster, users=fetch_current_users(context)))
         secret_keys.fetch(context, data)
     return data

@@ -1,15 +1,19 @@
-"""Encrypted files: a passphrase opens them, and one that was truncated or changed is refused whole.
+"""Encrypts and decrypts backup files with a passphrase. A file that was truncated or changed is refused as a whole.
+
+A file is a header line, followed by the encrypted content:
 
     mesosctl-backup {"format": 1, "release": "0.3.0", "size": 4711, "salt": "…", "check": "…"}
     4711 bytes
 
-scrypt (RFC 7914) makes two keys from the passphrase and the salt: `check` is an HMAC of the salt with one of them,
-which tells a wrong passphrase from a damaged file; the bytes are encrypted with the other by AES-256-GCM, which covers
-the first line, too. Each file has its own salt and so its own key, so nonces need only differ within a file.
+scrypt (RFC 7914) derives two keys from the passphrase and the salt. One encrypts the content with AES-256-GCM, which
+also authenticates the header line. `check` is an HMAC of the salt with the other key, and distinguishes a wrong
+passphrase from a damaged file. Each file has its own salt and therefore its own keys, so nonces need to be unique only
+within a file.
 
-In format 2, streams of any length follow, each as frames of at most a megabyte. A frame is its size in four bytes,
-and its encrypted bytes. An empty frame ends a stream. The nonce counts streams and frames, so none can be left out or
-moved. A file without streams has format 1, which every release reads.
+In format 2, any number of streams follow the content. They hold the data of persistent volumes. A stream is a series of
+frames of at most one megabyte, and ends with an empty frame. Each frame is its size in four bytes, and then its
+encrypted bytes. A frame's nonce contains the numbers of the stream and of the frame, so no frame can be dropped or
+moved unnoticed. A file without streams is written in format 1, which every release can read.
 """
 
 from __future__ import annotations
@@ -35,32 +39,35 @@ MAX_HEAD = 4096
 COST = 2**17
 """Cost factor of scrypt: each guess at a passphrase takes about half a second and 128 MB."""
 NONCE = bytes(12)
-"""That of the content."""
+"""The nonce of the content. The nonces of frames are never all zeros."""
 FRAME = 2**20
 FRAME_SIZE = struct.Struct(">I")
 TAG = 16
-"""Bytes that encryption adds to the content."""
+"""The number of bytes that encryption adds: the size of the GCM tag."""
 COPY = "use another copy of it"
+"""The advice for a damaged file."""
 
 
 class Head(msgspec.Struct, frozen=True):
+    """The JSON in a file's header line."""
+
     format: int
     release: str
-    """Of mesosctl: the one that wrote the file."""
+    """The release of mesosctl that wrote the file."""
     size: int
     salt: bytes
     check: bytes
 
 
 class Version(msgspec.Struct, frozen=True):
-    """The fields that the first line has in every format."""
+    """The fields that the header line has in every format."""
 
     format: int
     release: str = ""
 
 
 class Writer:
-    """Writes a file: the content at once, and then the streams, one at a time. Methods raise OSError."""
+    """Writes an encrypted file: the header and the content at once, and then one stream at a time. Raises OSError."""
 
     def __init__(self, file: BinaryIO, content: bytes, passphrase: Secret, *, has_streams: bool = False) -> None:
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM
@@ -71,12 +78,14 @@ class Writer:
         self._cipher = AESGCM(key)
         self._passphrase = passphrase
         self._streams = 0
+
         format = WITH_STREAMS if has_streams else FORMAT
         head = Head(format=format, release=__version__, size=len(content) + TAG, salt=salt, check=check)
         first = MAGIC + msgspec.json.encode(head) + b"\n"
         file.write(first + self._cipher.encrypt(NONCE, content, first))
 
     def add_stream(self, chunks: Iterable[bytes]) -> None:
+        """Append a stream, split into encrypted frames and ended by an empty frame."""
         stream, self._streams = self._streams, self._streams + 1
         pieces = (memoryview(chunk)[at : at + FRAME] for chunk in chunks for at in range(0, len(chunk), FRAME))
         for number, piece in enumerate(itertools.chain(pieces, [memoryview(b"")])):
@@ -90,10 +99,10 @@ class Writer:
 
 
 class Streams:
-    """The streams of a file, read in constant memory. Methods raise RefusedError."""
+    """Reads the streams of an encrypted file in constant memory. All methods raise RefusedError if it is damaged."""
 
     def __init__(self, path: Path, passphrase: Secret, count: int) -> None:
-        """Reads the whole file once, to check it."""
+        """Read the whole file once, to verify its `count` streams and to find where each begins."""
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
         self._path = path
@@ -118,6 +127,7 @@ class Streams:
             yield from self._frames(file, stream)
 
     def _frames(self, file: BinaryIO, stream: int) -> Iterator[bytes]:
+        """Yield the decrypted frames of the stream that starts at the file's current position."""
         from cryptography.exceptions import InvalidTag
 
         for number in itertools.count():
@@ -140,15 +150,20 @@ class Streams:
 
 
 def read(path: Path) -> bytes:
-    """A file without its streams, checked as far as that is possible without the passphrase. Raises RefusedError."""
+    """Return a file's header line and its encrypted content, without the streams.
+
+    Only what needs no passphrase is checked: the header and the size. Raises RefusedError.
+    """
     with _opened(path) as file:
         first, head = _head(file.readline(MAX_HEAD), path)
         content = bytearray()
         # The size may be damaged, so no more is allocated than the file has.
         while len(content) < head.size and (piece := file.read(min(FRAME, head.size - len(content)))):
             content += piece
+        # A file in format 1 must end here. Read any further bytes, so that the size check notices them.
         if head.format == FORMAT:
             content += file.read()
+
     if len(content) != head.size:
         what = "was truncated" if len(content) < head.size else "was changed"
         raise RefusedError(f"the file {what}: it has {len(content)} of {head.size} bytes", where=str(path), fix=COPY)
@@ -156,7 +171,10 @@ def read(path: Path) -> bytes:
 
 
 def unseal(data: bytes, passphrase: Secret, path: Path) -> bytes:
-    """The content of a file. Raises RefusedError; `path` is named there."""
+    """Decrypt the bytes that `read` returned, and return the content.
+
+    Raises RefusedError if the passphrase is wrong or the file was changed. `path` is used only in the message.
+    """
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
@@ -168,6 +186,7 @@ def unseal(data: bytes, passphrase: Secret, path: Path) -> bytes:
             where=str(path),
             fix="if you are sure that it is right, the file was altered: " + COPY,
         )
+
     try:
         return AESGCM(key).decrypt(NONCE, memoryview(data)[len(first) :], first)
     except InvalidTag:
@@ -192,12 +211,17 @@ def _nonce(stream: int, frame: int) -> bytes:
 
 
 def _head(data: bytes, path: Path) -> tuple[bytes, Head]:
-    """The first line, as it is and decoded."""
+    """Return the header line at the start of `data`, both as raw bytes with its newline and decoded.
+
+    Raises RefusedError if the line is missing or invalid, or if the format is unknown.
+    """
     first, newline, _ = data[:MAX_HEAD].partition(b"\n")
     text = first.removeprefix(MAGIC)
     if not data or (not newline and data.startswith(MAGIC)):
         raise RefusedError("the file is empty or truncated", where=str(path), fix=COPY)
+
     try:
+        # The line does not begin with MAGIC.
         if text == first:
             raise ValueError
         version = msgspec.json.decode(text, type=Version)
@@ -208,7 +232,8 @@ def _head(data: bytes, path: Path) -> tuple[bytes, Head]:
                 fix=f"install mesosctl {version.release or 'of the release that wrote it'}, or a newer one",
             )
         head = msgspec.json.decode(text, type=Head)
-    except ValueError:  # also msgspec's errors
+    # msgspec's errors are ValueErrors too.
+    except ValueError:
         raise RefusedError(
             "this file was not written by `mesosctl backup` or `state export`, or its first line was changed",
             where=str(path),
@@ -217,7 +242,7 @@ def _head(data: bytes, path: Path) -> tuple[bytes, Head]:
 
 
 def _keys(passphrase: Secret, salt: bytes) -> tuple[bytes, bytes]:
-    """Derive the encryption key, and the HMAC that tells whether the passphrase is right."""
+    """Return the encryption key, and the HMAC that tells whether the passphrase is right."""
     from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
     both = Scrypt(salt=salt, length=64, n=COST, r=8, p=1).derive(passphrase.reveal().encode())

@@ -1,4 +1,8 @@
-"""Keeps the keys of the apps' secrets together with their values, in a backup and in a restore."""
+"""Makes sure that the keys which encrypt the apps' secrets are saved and restored together with those secrets.
+
+Marathon stores the secrets of apps encrypted in ZooKeeper, while the keys are in files on Marathon's hosts and on the
+control machine. A backup of ZooKeeper alone could therefore not bring the secrets back.
+"""
 
 from __future__ import annotations
 
@@ -19,10 +23,14 @@ _STEP = Step(Stage("secret-keys", "Keys of the apps' secrets", ()), resources)
 
 
 def fetch(context: ClusterReader, data: Data) -> None:
-    """Before a backup: store the keys that only Marathon's hosts have. Raises MesosctlError."""
+    """Copy the keys that only Marathon's hosts have to this machine, so that a backup includes them.
+
+    Prints a warning if the cluster has secrets but no key is found. Raises MesosctlError.
+    """
     marathons = context.cluster.with_role(Role.MARATHON)
     if not (marathons and trees.secrets(data)):
         return
+
     with context.on(*marathons).open_run() as run:
         run.gather()
     if not secret_key_file.add_secret_keys(context.cluster, run.facts, store=True).secret_keys:
@@ -33,11 +41,12 @@ def fetch(context: ClusterReader, data: Data) -> None:
 
 
 def of(contents: Contents) -> SecretKeys:
+    """Return the keys that a backup contains, if any."""
     return parse_keys(contents.state[FILE].content) if FILE in contents.state else ()
 
 
 def check(cluster: Cluster, data: Data) -> None:
-    """Raises RefusedError if the restored apps could not get their secrets."""
+    """Raise RefusedError if the backup has secrets but the cluster has them turned off, so apps could not get them."""
     if trees.secrets(data) and not are_used(cluster) and "secret_keys" not in cluster.marathon.flags:
         raise RefusedError(
             "the backup has secrets, which are turned off in this cluster; nothing was changed",
@@ -46,7 +55,7 @@ def check(cluster: Cluster, data: Data) -> None:
 
 
 def install(context: ClusterWriter, keys: SecretKeys) -> None:
-    """Before a restore: add the backup's keys to those of this machine and of Marathon's hosts."""
+    """Add a backup's keys to those on this machine and on Marathon's hosts. This is done before a restore."""
     if keys and are_used(context.cluster):
         secret_key_file.keep(ClusterState(context.cluster.state_dir), keys)
         run_steps(context, [_STEP], "Nothing was restored. Run this again.")

@@ -1,7 +1,10 @@
-"""Reads the data of a ZooKeeper server from its files. A server without a quorum answers no client.
+"""Reads the data of a ZooKeeper server directly from its files, over SSH.
 
-The state is the newest whole snapshot, plus the later transactions of the logs. Both are in ZooKeeper's Jute encoding
-(zookeeper.jute; `FileSnap` and `FileTxnLog` of its sources), whose parts that are read here are the same since 3.4.
+Recovery needs this, because a server that has lost its quorum answers no client. The server's state is its newest
+complete snapshot, plus the later transactions in its logs. A "zxid" is the id of a transaction.
+
+Both kinds of file use ZooKeeper's Jute encoding. See zookeeper.jute, `FileSnap` and `FileTxnLog` in its sources. The
+parts that are read here have not changed since ZooKeeper 3.4.
 """
 
 from __future__ import annotations
@@ -24,23 +27,29 @@ from mesosctl.model import Cluster, Host
 from mesosctl.operations.backup.contents import Data, Nodes, Znode
 
 _CREATE, _CREATE_LASTING, _DELETE, _SET, _MULTI, _ERROR = (1, 15), (19, 21), (2, 20), 5, 14, -1
-"""Types of transactions. Containers and nodes with a time to live have no flag for ephemeral."""
+"""ZooKeeper's codes for the types of transactions.
+
+`_CREATE_LASTING` creates container nodes and nodes with a time to live. Their records have no "ephemeral" flag.
+"""
 _END_OF_ENTRY = b"B"
 
 
 class DamagedFiles(MesosctlError):
-    """A server could not start with its files."""
+    """The files are so damaged that a ZooKeeper server could not start with them."""
 
 
 @dataclass(frozen=True, slots=True)
 class ServerState:
+    """The data that a ZooKeeper server has, and how recent they are."""
+
     epoch: int
     zxid: int
-    """The last transaction. An election prefers the later epoch, then the later transaction."""
+    """The id of the last transaction. A leader election prefers the later epoch, and then the later transaction."""
     nodes: dict[str, bytes]
-    """Without ephemeral ones."""
+    """The content of each node by its path. Ephemeral nodes are left out."""
 
     def data(self, cluster: Cluster) -> Data:
+        """Return the trees of Mesos and Marathon, in the form that a backup has them."""
         return Data(mesos=self._below(cluster.mesos.zk_path), marathon=self._below(cluster.marathon.zk_path))
 
     def _below(self, root: str) -> Nodes:
@@ -50,7 +59,7 @@ class ServerState:
 
 
 def fetch(run: Run, host: Host, server: ZooKeeperFacts) -> ServerState:
-    """The state of a host's server. Raises DamagedFiles and TransportError."""
+    """Read the state of a host's ZooKeeper server from its files. Raises DamagedFiles or TransportError."""
 
     def ask(body: str) -> PrintedValues:
         return ask_one(run, host, body, PrintedValues, timeout=run.options.host_timeout)
@@ -67,21 +76,29 @@ def fetch(run: Run, host: Host, server: ZooKeeperFacts) -> ServerState:
 
 
 def load(paths: Sequence[str], content: Callable[[str], bytes]) -> ServerState:
-    """The state in these files, of which only the needed ones are read. Raises DamagedFiles."""
+    """Rebuild a server's state by loading its newest complete snapshot and replaying the later transactions.
+
+    `paths` lists the server's files, and `read_file` returns the content of one. Only the needed files are read. Raises
+    DamagedFiles.
+    """
     zxid, nodes = _newest_snapshot(_numbered(paths, "snapshot"), content)
+
+    # A log is named after its first transaction, so start with the last log that began before the snapshot.
     logs = _numbered(paths, "log")
     begun_before = [number for number, _ in logs if number <= zxid]
     for path in (path for number, path in logs if number >= max(begun_before, default=0)):
         for number, kind, record in _transactions(path, content(path)):
-            if number > zxid:  # the snapshot may have it already, which does no harm
+            # The snapshot may already include this transaction, but replaying it does no harm.
+            if number > zxid:
                 zxid = number
                 _replay(nodes, kind, record)
+
     epochs = [content(path).strip() for path in paths if PurePosixPath(path).name == "currentEpoch"]
     return ServerState(max([zxid >> 32, *(int(epoch) for epoch in epochs if epoch.isdigit())]), zxid, nodes)
 
 
 class _Jute:
-    """Reads values in turn. Raises struct.error at the end of the data."""
+    """Reads Jute-encoded values one after another. Its methods raise struct.error at the end of the data."""
 
     def __init__(self, data: bytes) -> None:
         self._data = data
@@ -108,7 +125,7 @@ class _Jute:
 
 
 def _numbered(paths: Sequence[str], kind: str) -> list[tuple[int, str]]:
-    """The files `KIND.ZXID`, oldest first."""
+    """Return the zxid and the path of each file that is named `KIND.ZXID`, oldest first. The zxid is hexadecimal."""
     names = ((PurePosixPath(path).name.split("."), path) for path in paths)
     return sorted(
         (int(parts[1], 16), path)
@@ -120,6 +137,10 @@ def _numbered(paths: Sequence[str], kind: str) -> list[tuple[int, str]]:
 def _newest_snapshot(
     snapshots: Sequence[tuple[int, str]], content: Callable[[str], bytes]
 ) -> tuple[int, dict[str, bytes]]:
+    """Return the zxid and the nodes of the newest intact snapshot, or an empty state if there are no snapshots.
+
+    Raises DamagedFiles if there are snapshots, but none is intact.
+    """
     for zxid, path in reversed(snapshots):
         if (nodes := _snapshot(path, content(path))) is not None:
             return zxid, nodes
@@ -129,29 +150,38 @@ def _newest_snapshot(
 
 
 def _snapshot(path: str, data: bytes) -> dict[str, bytes] | None:
-    """None if it is cut off or damaged."""
+    """Return the content of each persistent node in a snapshot by its path, or None if it is truncated or damaged."""
     try:
         data = gzip.decompress(data) if path.endswith(".gz") else data
         jute, nodes = _Jute(data), {}
         if jute.take(16)[:4] != b"ZKSN":
             return None
-        jute.take(12 * max(0, jute.integer()))  # sessions
+
+        # Skip the sessions, and then the table of ACLs.
+        jute.take(12 * max(0, jute.integer()))
         for _ in range(jute.integer()):
             jute.integer(8)
             jute.skip_acl()
+
         while (name := jute.text()) != "/":
             content = jute.buffer()
-            jute.take(52)  # the ACL's number, transactions, times and versions
-            if jute.integer(8) <= 0:  # the session of an ephemeral node; containers have a negative one
+            # Skip the node's ACL number, transaction ids, times and versions.
+            jute.take(52)
+            # This is the id of the session that owns an ephemeral node. Container nodes have a negative value.
+            if jute.integer(8) <= 0:
                 nodes[name] = content
             jute.integer(8)
+
         return nodes if zlib.adler32(data[: jute.position]) == jute.integer(8) else None
     except (struct.error, OSError, EOFError, zlib.error):
         return None
 
 
 def _transactions(path: str, data: bytes) -> Iterator[tuple[int, int, _Jute]]:
-    """Number, type and record of each. A log ends in padding, or where a crash has cut it off."""
+    """Yield the zxid, the type and a reader for the record of each transaction in a log.
+
+    The log ends at its padding, or where a crash has cut it off. Raises DamagedFiles for a wrong checksum.
+    """
     log = _Jute(data)
     try:
         log.take(16)
@@ -169,6 +199,9 @@ def _transactions(path: str, data: bytes) -> Iterator[tuple[int, int, _Jute]]:
 
 
 def _replay(nodes: dict[str, bytes], kind: int, record: _Jute) -> None:
+    """Apply one transaction to `nodes`. Ephemeral nodes are ignored, and so is a multi-transaction with a failed
+    part.
+    """
     if kind in (*_CREATE, *_CREATE_LASTING):
         path, content = record.text(), record.buffer()
         record.skip_acl()
