@@ -76,7 +76,9 @@ def differences(cluster: Cluster, host: Host, facts: Facts) -> Changes:
     The result is empty if the agent has rejected its current flags, because changing those back is always safe.
     """
     agent = facts.mesos.agent
-    if not (host.has(Role.AGENT) and agent and agent.started) or agent.rejected:
+    if not (host.has(Role.AGENT) and agent and agent.started):
+        return Changes()
+    if agent.rejected:
         return Changes()
     return agent_identity.compare(agent.flags, agent_flags(cluster, host, facts))
 
@@ -90,14 +92,19 @@ def change_of(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgent | None
         return None
 
     flags = agent_flags(cluster, host, facts)
-    before, now = (offered.amounts(given.get("resources", "")) for given in (facts.mesos.agent.flags, flags))
-    declared = {name.partition("(")[0] for name in now}
+    old_amounts, new_amounts = (
+        offered.amounts(flag_values.get("resources", "")) for flag_values in (facts.mesos.agent.flags, flags)
+    )
+    declared = {name.partition("(")[0] for name in new_amounts}
     detected = {name for name in DETECTED if name not in declared}
 
     # Resources that the agent detects by itself are not compared. But setting only `mem(db)` also turns off the
     # detection of unreserved memory, so that counts as a change of `mem`.
-    names = sorted({*before, *now, *DETECTED} - detected) if before != now else []
-    amounts = {name: now.get(name, "") for name in names if name not in before or before[name] != now.get(name)}
+    names = sorted({*old_amounts, *new_amounts, *DETECTED} - detected) if old_amounts != new_amounts else []
+    amounts: dict[str, str] = {}
+    for name in names:
+        if name not in old_amounts or old_amounts[name] != new_amounts.get(name):
+            amounts[name] = new_amounts.get(name, "")
 
     change = ChangedAgent(host, agent_identity.reconfiguration(cluster, host, facts, flags), amounts)
     return change if amounts or change.must_be_drained else None
@@ -111,8 +118,8 @@ def objections(cluster: Cluster, change: ChangedAgent, agents: Sequence[Agent]) 
     # Imported here, because most runs call no API.
     from mesosctl.clients.master import agent_of
 
-    formerly = (agent for agent in agents if agent.hostname == change.reconfiguration.former_name)
-    if (agent := agent_of(change.host, agents) or next(formerly, None)) is None:
+    agents_with_former_name = (agent for agent in agents if agent.hostname == change.reconfiguration.former_name)
+    if (agent := agent_of(change.host, agents) or next(agents_with_former_name, None)) is None:
         return
 
     # Even an idle agent could get a task at any moment, unless it is deactivated.

@@ -116,18 +116,20 @@ def folder_for(contents: Contents, inventory: Path | None = None) -> ClusterStat
         ):
             return ClusterState(cluster.state_dir)
 
-    first = namesakes(name)[0]
-    record = parse_record(_text(dict(contents.state), first.record.name))
+    first_folder = namesakes(name)[0]
+    record = parse_record(_text(dict(contents.state), first_folder.record.name))
     if not record:
-        servers = _text(dict(contents.state), first.members.name).splitlines()
+        servers = _text(dict(contents.state), first_folder.members.name).splitlines()
         return likeliest_folder(name, set(servers), inventory or Path())
 
-    if own := folder_with_id(name, [record.id]):
-        return own
+    if matching_folder := folder_with_id(name, [record.id]):
+        return matching_folder
     # No folder has this cluster's id. If the first folder has another cluster's record, take an unused one. A folder
     # without a record may be this cluster's, from an earlier release. If it is not, the import will refuse it, because
     # its CA differs.
-    return next(state for state in folders.further(name) if not known_routes(state)) if read_cached(first) else first
+    if not read_cached(first_folder):
+        return first_folder
+    return next(state for state in folders.further(name) if not known_routes(state))
 
 
 def remember(contents: Contents, inventory: Path | None = None) -> None:
@@ -177,9 +179,10 @@ def withheld(contents: Contents, inventory: Path, accepted: Collection[str]) -> 
     files = {}
     for name, file in contents.files.items():
         path = Path(os.path.normpath(inventory.absolute().parent / name))
-        is_own = personal_files.is_in_own_folder(path)
-        is_foreign = is_own or personal_files.is_exported_key(name, file.content)
-        if (is_own and path.exists()) or (is_foreign and PERSONAL_KEY not in accepted):
+        is_in_own_ssh_folder = personal_files.is_in_own_folder(path)
+        is_personal = is_in_own_ssh_folder or personal_files.is_exported_key(name, file.content)
+        would_replace_own_file = is_in_own_ssh_folder and path.exists()
+        if would_replace_own_file or (is_personal and PERSONAL_KEY not in accepted):
             files[name] = path
     return files
 
@@ -239,9 +242,9 @@ def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ())
     `--accept`. Raises RefusedError if this machine has another cluster's inventory or CA there, or if the export's
     files are damaged or come from a later release.
     """
-    if marker := _text(dict(contents.state), ClusterState(Path()).format.name):
+    if format_number := _text(dict(contents.state), ClusterState(Path()).format.name):
         raise RefusedError(
-            f"the control machine's files are in format {marker.strip()}, which this release does not support",
+            f"the control machine's files are in format {format_number.strip()}, which this release does not support",
             fix=f"install the mesosctl of {contents.by}, or a newer one",
         )
 
@@ -254,20 +257,22 @@ def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ())
         )
 
     state = folder_for(contents, inventory)
-    news = _news(contents, _noted(state))
+    newer_files = _news(contents, _noted(state))
     # An invalid inventory counts as damaged only if the state folder is intact, because damaged secrets there also make
     # the inventory invalid.
     is_damaged = bool(loaded and not loaded.cluster and not _is_damaged(state))
-    yield from _edited(inventory, contents.inventory, "inventory", is_news=INVENTORY in news, is_damaged=is_damaged)
+    yield from _edited(
+        inventory, contents.inventory, "inventory", is_news=INVENTORY in newer_files, is_damaged=is_damaged
+    )
 
     folder, left_out = inventory.absolute().parent, withheld(contents, inventory, accepted)
     for name, file in contents.files.items():
         path = Path(os.path.normpath(folder / name))
         if path.is_relative_to(folder) and name not in left_out:
-            yield from _edited(path, file, "file of the inventory", is_news=f"./{name}" in news)
+            yield from _edited(path, file, "file of the inventory", is_news=f"./{name}" in newer_files)
 
     yield from _vault_files(state, contents, may_replace=vault_merge.OTHER_AUTHORITY in accepted)
-    yield from _state(state, contents, has_newer_hosts=state.known_hosts.name in news)
+    yield from _state(state, contents, has_newer_hosts=state.known_hosts.name in newer_files)
 
 
 def apply(files: Sequence[ImportedFile], contents: Contents, inventory: Path) -> None:
@@ -297,11 +302,14 @@ def kept(contents: Contents, inventory: Path, written: Collection[Path]) -> list
     """
     files = {inventory: contents.inventory}
     files |= {Path(os.path.normpath(inventory.absolute().parent / name)): file for name, file in contents.files.items()}
-    return [
-        path
-        for path, file in files.items()
-        if path not in written and path.is_file() and path.read_bytes() != file.content
-    ]
+
+    differing: list[Path] = []
+    for path, file in files.items():
+        if path in written or not path.is_file():
+            continue
+        if path.read_bytes() != file.content:
+            differing.append(path)
+    return differing
 
 
 def is_in_git(path: Path) -> bool:
@@ -345,12 +353,14 @@ def _news(contents: Contents, noted: dict[str, Revision]) -> dict[str, Revision]
 
     An export without revision numbers counts as older than any revision that this machine has recorded.
     """
-    is_numbered = REVISIONS in contents.state
-    return {
-        name: revision
-        for name, revision in _revisions(contents).items()
-        if revision.is_news_to(noted[name]) and (is_numbered or not noted[name].number)
-    }
+    has_revision_numbers = REVISIONS in contents.state
+
+    newer: dict[str, Revision] = {}
+    for name, revision in _revisions(contents).items():
+        is_comparable = has_revision_numbers or not noted[name].number
+        if is_comparable and revision.is_news_to(noted[name]):
+            newer[name] = revision
+    return newer
 
 
 def _revisions(contents: Contents) -> dict[str, Revision]:
@@ -372,10 +382,13 @@ def _edited(
     is_news = is_news and not is_in_git(path)
     if not path.exists():
         yield ImportedFile(path, file, f"{what}: new")
-    elif (present := path.read_bytes()) != file.content and (is_news or is_damaged or not present):
-        yield ImportedFile(
-            path, file, _replaced(path, what, "replaced" if is_news else "damaged, and replaced"), keeps=True
-        )
+        return
+
+    local_content = path.read_bytes()
+    may_replace = is_news or is_damaged or not local_content
+    if may_replace and local_content != file.content:
+        how = "replaced" if is_news else "damaged, and replaced"
+        yield ImportedFile(path, file, _replaced(path, what, how), keeps=True)
 
 
 def _replaced(path: Path, what: str, how: str) -> str:
@@ -445,11 +458,11 @@ def _state(state: ClusterState, contents: Contents, *, has_newer_hosts: bool) ->
         (state.operator_key, state.operator_public, OPERATOR_KEY),
         (state.node_key, state.node_public, "nodes' key"),
     ):
-        family = {name: theirs.pop(name) for name in list(theirs) if name.partition(".")[0] == private.name}
+        key_files = {name: theirs.pop(name) for name in list(theirs) if name.partition(".")[0] == private.name}
         if private == state.operator_key and state.inventories.exists() and not private.exists():
             # This machine has reached the cluster without an operator's key, so it need not borrow a colleague's.
             continue
-        yield from _ssh_key(private, public, family, revoked, what)
+        yield from _ssh_key(private, public, key_files, revoked, what)
 
     for name, file in theirs.items():
         if name not in (state.secrets.name, state.authorities.name, state.password.name, REVISIONS):
@@ -457,17 +470,18 @@ def _state(state: ClusterState, contents: Contents, *, has_newer_hosts: bool) ->
 
 
 def _ssh_key(
-    private: Path, public: Path, family: dict[str, BackupFile], revoked: Collection[str], what: str
+    private: Path, public: Path, key_files: dict[str, BackupFile], revoked: Collection[str], what: str
 ) -> Iterator[ImportedFile]:
     """Yield the export's files of one SSH key, if this machine's key is missing, damaged or revoked.
 
     `key_files` has those files by name. Nothing is yielded if the export's key has been revoked.
     """
-    mine = key_of("\n".join(_lines(public)))
-    is_usable = private.name in family and key_of(_text(family, public.name).strip()) not in revoked
+    local_key = key_of("\n".join(_lines(public)))
+    is_usable = private.name in key_files and key_of(_text(key_files, public.name).strip()) not in revoked
     is_damaged = private.exists() and not _content(private).rstrip().endswith(b"PRIVATE KEY-----")
-    if is_usable and (not private.exists() or is_damaged or mine in revoked):
-        for name, file in sorted(family.items()):
+    needs_key = not private.exists() or is_damaged or local_key in revoked
+    if is_usable and needs_key:
+        for name, file in sorted(key_files.items()):
             yield ImportedFile(private.parent / name, file, what, keeps=is_damaged and name == private.name)
 
 
@@ -541,8 +555,8 @@ def _described(name: str, added: list[str]) -> str:
     }.get(name)
     if not words:
         return "note"
-    one, several = words
-    return f"{number} {one if number == 1 else several}"
+    singular, plural_form = words
+    return f"{number} {singular if number == 1 else plural_form}"
 
 
 def _known_hosts(path: Path, file: BackupFile, *, is_newer: bool) -> list[str]:

@@ -119,21 +119,29 @@ def fitted(backup: Data, present: Data, on_agents: trees.OnAgents, filling: Fill
     replaced.
     """
     is_same_framework = trees.framework_after(backup, present, on_agents) == trees.framework_id(present)
-    current = {id: instance for _, id, instance in trees.instances(present)} if is_same_framework else {}
-    known, nodes = trees.agents(present), dict(backup.marathon)
+    present_instances = {id: instance for _, id, instance in trees.instances(present)} if is_same_framework else {}
+    known_agents, nodes = trees.agents(present), dict(backup.marathon)
 
     for path, id, stored in trees.instances(backup):
         instance = _without(stored, *IN_PROGRESS)
-        now = current.get(id, {})
+        present_instance = present_instances.get(id, {})
         # Volumes that an interrupted restore left unfilled are of use only if this backup can fill them.
-        is_unfilled = _held_for(now).startswith(RESTORE)
+        is_unfilled = _held_for(present_instance).startswith(RESTORE)
         is_usable = id in filling.saved or not is_unfilled
-        if _has_moved(instance, now) and is_usable and trees.stays(now, known, on_agents):
-            instance = _at_present_place(instance, now)
+        if (
+            _has_moved(instance, present_instance)
+            and is_usable
+            and trees.stays(present_instance, known_agents, on_agents)
+        ):
+            instance = _at_present_place(instance, present_instance)
 
-        is_lost = not trees.stays(instance, known, on_agents)
-        if id in filling.saved and (is_lost or is_unfilled or id in filling.replaced):
-            instance = {**(_unplaced(instance, now) if is_lost else instance), "hold": {"reason": filling.reason}}
+        is_lost = not trees.stays(instance, known_agents, on_agents)
+        needs_filling = is_lost or is_unfilled or id in filling.replaced
+        if id in filling.saved and needs_filling:
+            instance = {
+                **(_unplaced(instance, present_instance) if is_lost else instance),
+                "hold": {"reason": filling.reason},
+            }
 
         if instance != stored:
             nodes[path] = Znode(json.dumps(instance).encode())
@@ -149,32 +157,36 @@ def _held_for(instance: Record) -> str:
     return str((instance.get("hold") or {}).get("reason", ""))
 
 
-def _has_moved(instance: Record, now: Record) -> bool:
+def _has_moved(instance: Record, present: Record) -> bool:
     """Return whether the instance now has other volumes than in the backup.
 
     That happens if it has moved to another host, or if an earlier restore has filled new volumes.
     """
-    return _has_volumes(now) and now["goal"] != "Decommissioned" and now["reservation"] != instance.get("reservation")
+    return (
+        _has_volumes(present)
+        and present["goal"] != "Decommissioned"
+        and present["reservation"] != instance.get("reservation")
+    )
 
 
-def _at_present_place(instance: Record, now: Record) -> Record:
+def _at_present_place(instance: Record, present: Record) -> Record:
     """Return the backup's instance with its present agent and volumes.
 
     Its present task is kept too, if it has the same version of the definition and the same goal as in the backup.
     """
-    if (now["app"], now["goal"]) == (instance["app"], instance["goal"]):
-        return _without(now, *IN_PROGRESS)
-    return {**_unplaced(instance, now), **{field: now[field] for field in PLACE}}
+    if (present["app"], present["goal"]) == (instance["app"], instance["goal"]):
+        return _without(present, *IN_PROGRESS)
+    return {**_unplaced(instance, present), **{field: present[field] for field in PLACE}}
 
 
-def _unplaced(instance: Record, now: Record) -> Record:
+def _unplaced(instance: Record, present: Record) -> Record:
     """Return the instance without its agent, volumes and tasks. Its incarnation is raised, so that task ids stay
     unique.
     """
     return {
         **_without(instance, *PLACE, *TASKS),
         "condition": "Reserved" if instance["goal"] == "Stopped" else "Scheduled",
-        "incarnation": max(instance["incarnation"], now.get("incarnation", 0)) + 1,
+        "incarnation": max(instance["incarnation"], present.get("incarnation", 0)) + 1,
     }
 
 

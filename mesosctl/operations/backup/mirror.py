@@ -105,23 +105,23 @@ class Mirror:
         requests: list[Request] = [(get_acls, path) for path in paths if self._with_acls]
         requests += [(get_children, path) for path in paths if not _VALUE.fullmatch(path)]
         requests += [(get, path) for path in paths]
-        answered = dict(zip(requests, answers(requests, may_fail=(NoNodeError,)), strict=True))
+        responses = dict(zip(requests, answers(requests, may_fail=(NoNodeError,)), strict=True))
 
         nodes = {}
         for path in paths:
-            if answered[get, path] is None:
+            if responses[get, path] is None:
                 continue
-            data, stat = answered[get, path]
-            names = answered.get((get_children, path), ())
+            data, stat = responses[get, path]
+            names = responses.get((get_children, path), ())
             # Another program's node may only look like a value, and have children after all.
             if stat.numChildren and _VALUE.fullmatch(path):
                 (names,) = answers([(get_children, path)], may_fail=(NoNodeError,))
-            rights = answered.get((get_acls, path), ((), None))
+            acl_response = responses.get((get_acls, path), ((), None))
             # The node was created or deleted between the requests. Its parent's watch will report that.
-            if names is None or rights is None:
+            if names is None or acl_response is None:
                 continue
 
-            acl = tuple((entry.perms, entry.id.scheme, entry.id.id) for entry in rights[0])
+            acl = tuple((entry.perms, entry.id.scheme, entry.id.id) for entry in acl_response[0])
             children = tuple(f"{path}/{name}" for name in sorted(names) if f"{path}/{name}" not in self._without)
             nodes[path] = _Node(Znode(data, acl), is_ephemeral=bool(stat.ephemeralOwner), children=children)
         return nodes

@@ -81,7 +81,7 @@ def run_steps(context: ClusterWriter, steps: Sequence[Step], otherwise: str) -> 
     if report.interrupted:
         context.events.warn(f"\n{otherwise}")
 
-    decisive = {name: host for name, host in report.hosts.items() if context.cluster.host(name).roles & DECISIVE}
-    raise_if_failed(replace(report, hosts=decisive), otherwise)
+    server_reports = {name: host for name, host in report.hosts.items() if context.cluster.host(name).roles & DECISIVE}
+    raise_if_failed(replace(report, hosts=server_reports), otherwise)
     if report.failures:
         context.events.warn(f"Continuing without {some(list(report.failures), 'hosts')}, where only agents run")

@@ -69,14 +69,14 @@ class SavedApp:
         A default upgrade strategy is left out, because Marathon would take it for one that the user has asked for.
         """
         if isinstance(self.spec, Pod):
-            shown = pod_json(self.spec)
-            holder, strategy = shown.get("scheduling", {}), "upgrade"
+            document = pod_json(self.spec)
+            parent, strategy_key = document.get("scheduling", {}), "upgrade"
         else:
-            shown = app_json(self.spec)
-            holder, strategy = shown, "upgradeStrategy"
+            document = app_json(self.spec)
+            parent, strategy_key = document, "upgradeStrategy"
         if not states_strategy(self.spec):
-            holder.pop(strategy, None)
-        return specs.without_labels(specs.definition_of(shown), *specs.OWN_LABELS)
+            parent.pop(strategy_key, None)
+        return specs.without_labels(specs.definition_of(document), *specs.OWN_LABELS)
 
 
 def select(data: Data, volumes: Sequence[SavedVolume], selection: Collection[str]) -> list[SavedApp]:

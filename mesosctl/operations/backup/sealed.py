@@ -81,8 +81,8 @@ class Writer:
 
         format = WITH_STREAMS if has_streams else FORMAT
         head = Head(format=format, release=__version__, size=len(content) + TAG, salt=salt, check=check)
-        first = MAGIC + msgspec.json.encode(head) + b"\n"
-        file.write(first + self._cipher.encrypt(NONCE, content, first))
+        head_line = MAGIC + msgspec.json.encode(head) + b"\n"
+        file.write(head_line + self._cipher.encrypt(NONCE, content, head_line))
 
     def add_stream(self, chunks: Iterable[bytes]) -> None:
         """Append a stream, split into encrypted frames and ended by an empty frame."""
@@ -155,7 +155,7 @@ def read(path: Path) -> bytes:
     Only what needs no passphrase is checked: the header and the size. Raises RefusedError.
     """
     with _opened(path) as file:
-        first, head = _head(file.readline(MAX_HEAD), path)
+        head_line, head = _head(file.readline(MAX_HEAD), path)
         content = bytearray()
         # The size may be damaged, so no more is allocated than the file has.
         while len(content) < head.size and (piece := file.read(min(FRAME, head.size - len(content)))):
@@ -167,7 +167,7 @@ def read(path: Path) -> bytes:
     if len(content) != head.size:
         what = "was truncated" if len(content) < head.size else "was changed"
         raise RefusedError(f"the file {what}: it has {len(content)} of {head.size} bytes", where=str(path), fix=COPY)
-    return first + content
+    return head_line + content
 
 
 def unseal(data: bytes, passphrase: Secret, path: Path) -> bytes:
@@ -178,7 +178,7 @@ def unseal(data: bytes, passphrase: Secret, path: Path) -> bytes:
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-    first, head = _head(data, path)
+    head_line, head = _head(data, path)
     key, check = _keys(passphrase, head.salt)
     if not hmac.compare_digest(check, head.check):
         raise RefusedError(
@@ -188,7 +188,7 @@ def unseal(data: bytes, passphrase: Secret, path: Path) -> bytes:
         )
 
     try:
-        return AESGCM(key).decrypt(NONCE, memoryview(data)[len(first) :], first)
+        return AESGCM(key).decrypt(NONCE, memoryview(data)[len(head_line) :], head_line)
     except InvalidTag:
         raise _changed(path) from None
 
@@ -215,14 +215,14 @@ def _head(data: bytes, path: Path) -> tuple[bytes, Head]:
 
     Raises RefusedError if the line is missing or invalid, or if the format is unknown.
     """
-    first, newline, _ = data[:MAX_HEAD].partition(b"\n")
-    text = first.removeprefix(MAGIC)
+    line, newline, _ = data[:MAX_HEAD].partition(b"\n")
+    text = line.removeprefix(MAGIC)
     if not data or (not newline and data.startswith(MAGIC)):
         raise RefusedError("the file is empty or truncated", where=str(path), fix=COPY)
 
     try:
         # The line does not begin with MAGIC.
-        if text == first:
+        if text == line:
             raise ValueError
         version = msgspec.json.decode(text, type=Version)
         if version.format not in (FORMAT, WITH_STREAMS):
@@ -238,7 +238,7 @@ def _head(data: bytes, path: Path) -> tuple[bytes, Head]:
             "this file was not written by `mesosctl backup` or `state export`, or its first line was changed",
             where=str(path),
         ) from None
-    return first + newline, head
+    return line + newline, head
 
 
 def _keys(passphrase: Secret, salt: bytes) -> tuple[bytes, bytes]:

@@ -75,25 +75,25 @@ def fetch(run: Run, host: Host, server: ZooKeeperFacts) -> ServerState:
     return load(ask(f'for _file in {patterns}; do tell file "$_file"; done\n').all("file"), content)
 
 
-def load(paths: Sequence[str], content: Callable[[str], bytes]) -> ServerState:
+def load(paths: Sequence[str], read_file: Callable[[str], bytes]) -> ServerState:
     """Rebuild a server's state by loading its newest complete snapshot and replaying the later transactions.
 
     `paths` lists the server's files, and `read_file` returns the content of one. Only the needed files are read. Raises
     DamagedFiles.
     """
-    zxid, nodes = _newest_snapshot(_numbered(paths, "snapshot"), content)
+    zxid, nodes = _newest_snapshot(_numbered(paths, "snapshot"), read_file)
 
     # A log is named after its first transaction, so start with the last log that began before the snapshot.
     logs = _numbered(paths, "log")
     begun_before = [number for number, _ in logs if number <= zxid]
     for path in (path for number, path in logs if number >= max(begun_before, default=0)):
-        for number, kind, record in _transactions(path, content(path)):
+        for number, kind, record in _transactions(path, read_file(path)):
             # The snapshot may already include this transaction, but replaying it does no harm.
             if number > zxid:
                 zxid = number
                 _replay(nodes, kind, record)
 
-    epochs = [content(path).strip() for path in paths if PurePosixPath(path).name == "currentEpoch"]
+    epochs = [read_file(path).strip() for path in paths if PurePosixPath(path).name == "currentEpoch"]
     return ServerState(max([zxid >> 32, *(int(epoch) for epoch in epochs if epoch.isdigit())]), zxid, nodes)
 
 
@@ -126,23 +126,26 @@ class _Jute:
 
 def _numbered(paths: Sequence[str], kind: str) -> list[tuple[int, str]]:
     """Return the zxid and the path of each file that is named `KIND.ZXID`, oldest first. The zxid is hexadecimal."""
-    names = ((PurePosixPath(path).name.split("."), path) for path in paths)
-    return sorted(
-        (int(parts[1], 16), path)
-        for parts, path in names
-        if parts[0] == kind and len(parts) > 1 and parts[1] and not parts[1].strip("0123456789abcdef")
-    )
+    files: list[tuple[int, str]] = []
+    for path in paths:
+        parts = PurePosixPath(path).name.split(".")
+        if parts[0] != kind or len(parts) < 2:
+            continue
+        is_hexadecimal = parts[1] and not parts[1].strip("0123456789abcdef")
+        if is_hexadecimal:
+            files.append((int(parts[1], 16), path))
+    return sorted(files)
 
 
 def _newest_snapshot(
-    snapshots: Sequence[tuple[int, str]], content: Callable[[str], bytes]
+    snapshots: Sequence[tuple[int, str]], read_file: Callable[[str], bytes]
 ) -> tuple[int, dict[str, bytes]]:
     """Return the zxid and the nodes of the newest intact snapshot, or an empty state if there are no snapshots.
 
     Raises DamagedFiles if there are snapshots, but none is intact.
     """
     for zxid, path in reversed(snapshots):
-        if (nodes := _snapshot(path, content(path))) is not None:
+        if (nodes := _snapshot(path, read_file(path))) is not None:
             return zxid, nodes
     if snapshots:
         raise DamagedFiles(f"no snapshot in {PurePosixPath(snapshots[0][1]).parent} is complete and readable")
