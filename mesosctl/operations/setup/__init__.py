@@ -1,1 +1,1 @@
-"""Installs, configures, starts and stops what the inventory describes, and removes it again."""
+"""The operations that set up the cluster which the inventory describes, start and stop it, and remove it again."""

@@ -37,9 +37,9 @@ from mesosctl.tasks.safety_checks import authority, edition, state_folder
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BootstrapPlan(Plan):
     upgrade: implicit.ImplicitUpgrade | None = None
-    """The change of version that applying the inventory brings along, or None if the hosts keep their versions."""
+    """The change of version that applying the inventory causes, or None if the hosts keep their versions."""
     exposure: str = ""
-    """The warning of who will be able to run commands as root, if new hosts are set up without passwords."""
+    """A warning that says who will be able to run commands as root, if new hosts are set up without passwords."""
     lost_data: Problem | None = None
     """What is left to repair afterwards, if ZooKeeper's servers were reinstalled."""
 
@@ -81,7 +81,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             proxy.review(context, overrides=context.shows_preview)
 
     def preview(self, plan: BootstrapPlan, context: ClusterReader) -> BootstrapPlan:
-        """Print the warnings, and return the plan with its dry run and with the upgrade that this reveals.
+        """Print the warnings, and return the plan with its dry run and with any upgrade that the dry run reveals.
 
         With `--yes` nobody reads a dry run, so one is made only if it is needed to detect an upgrade.
         """
@@ -154,16 +154,19 @@ def _find_masters_lacking_logins(context: ClusterReader) -> list[Host]:
 
 
 def _refuse_configuration_ahead_of_upgrade(context: ClusterReader) -> None:
-    """Refuse a `--limit` that configures agents without upgrading them, if their release may not start like that."""
+    """Refuse a `--limit` that configures agents without upgrading them.
+
+    Their present release may be unable to start with the new configuration.
+    """
     only_configures = hooks.CONFIGURE in (context.limit.stages or ()) and not _installs_software(context)
     if only_configures and implicit.is_possible(context):
         refuse(agent_changes.refusals_before_upgrade(context), context.accepted)
 
 
 def _refuse_edition_ahead_of_upgrade(context: ClusterReader) -> None:
-    """Refuse a run with `--limit` that would adopt a new edition of the inventory's defaults before an upgrade.
+    """Refuse a run with `--limit` that would adopt a new edition (a set of defaults for the inventory) too early.
 
-    It would record the edition, and leave the upgrade of the other hosts for later.
+    Such a run would record the edition, and leave the upgrade of the other hosts for later.
     """
     is_limited = not context.is_whole or context.limit.stages is not None
     refusals = edition.with_upgrade(context.cluster, context.facts)

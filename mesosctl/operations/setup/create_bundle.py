@@ -1,4 +1,8 @@
-"""`bundle create`: fetches what hosts without internet need, and writes it to one file."""
+"""The operation behind `mesosctl bundle create`, which prepares an installation on hosts without internet.
+
+It downloads the software that the cluster needs, and any further packages and Docker images, and writes them to one
+file, the "bundle". It runs on this machine, and changes no host.
+"""
 
 from __future__ import annotations
 
@@ -36,6 +40,8 @@ class BundleCreated(Outcome):
 
 @dataclass(kw_only=True)
 class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
+    """Downloads the contents of an offline bundle for the operating systems in `systems`, and writes it to `file`."""
+
     cluster: Cluster
     file: Path
     systems: Sequence[TargetSystem]
@@ -45,12 +51,15 @@ class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
     """Files with definitions whose images are added."""
     repo_files: Sequence[Path]
     tell: Callable[[str, int, int], None]
-    """Gets what is being fetched, the bytes that have arrived, and their total."""
+    """Receives the progress: what is being fetched, the bytes that have arrived, and their expected total."""
     _parts: Path = field(init=False)
 
     @contextmanager
     def scope(self, *, dry_run: bool) -> Iterator[None]:
-        """Choose the folder for the parts. That of a real run outlives a failure, so that the next run continues."""
+        """Provide the folder for the downloaded parts while the operation runs.
+
+        A dry run uses a temporary folder. That of a real run survives a failure, so that the next run can continue.
+        """
         lasting = f"{self.file}.parts"
         try:
             with tempfile.TemporaryDirectory() if dry_run else nullcontext(lasting) as folder:
@@ -60,11 +69,13 @@ class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
             raise MesosctlError(f"cannot be used: {error.strerror}", where=str(error.filename or lasting)) from None
 
     def plan(self) -> BundlePlan:
+        """Check the request, and work out what has to be downloaded."""
         systems = list({system.name: system for system in self.systems}.values())
         requirements.refuse(self.cluster, systems)
         if not self.file.absolute().parent.is_dir():
             fix = "create it, or choose another file"
             raise RefusedError("the folder does not exist", where=str(self.file.parent), fix=fix)
+
         maker = BundleMaker(
             cluster=self.cluster,
             systems=[requirements.complete(self.cluster, system, self.packages) for system in systems],
@@ -97,14 +108,14 @@ def systems_of_hosts(context: ClusterReader) -> list[TargetSystem]:
 
 
 def _images_of(sources: Sequence[str]) -> Iterator[str]:
-    """The Docker images in definitions of apps, groups and pods."""
+    """Yield the Docker images that the apps, groups and pods in these files use."""
     for source in sources:
         for definition in read(source):
             yield from _find_images(definition.body)
 
 
 def _find_images(value: Any) -> Iterator[str]:
-    """Images of apps (`container.docker.image`) and of pods (`containers[].image.id`), wherever they are."""
+    """Yield the images of apps (`container.docker.image`) and of pods (`containers[].image.id`), at any depth."""
     if isinstance(value, list):
         for item in value:
             yield from _find_images(item)

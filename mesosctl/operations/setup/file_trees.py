@@ -1,4 +1,8 @@
-"""Writes the files of all hosts into a folder of this machine, for `mesosctl render`."""
+"""Writes the configuration files of all hosts into a folder of this machine, for `mesosctl render`.
+
+Each host gets a subfolder that mirrors its root directory. A file that would take too much space if every host had a
+copy is written only once, to the subfolder `_shared`.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +20,15 @@ from mesosctl.model import Cluster
 from mesosctl.operations.setup import rendered
 
 COPIES = 100_000_000
-"""Characters that all hosts' copies of a file may have together. A larger file is written once."""
+"""How many characters all hosts' copies of a file may have together. Above that, the file is written once."""
 SHARED = "_shared"
 """The folder for files that are written once. No host can have this name."""
 
 
 @dataclass(frozen=True, slots=True)
 class FileTrees:
+    """The files that were rendered for each host, and the folder that they are written to."""
+
     directory: Path
     by_host: Mapping[str, Sequence[rendered.Rendered]]
     shared: Mapping[str, rendered.Rendered]
@@ -34,7 +40,10 @@ class FileTrees:
 
 
 def write_files(cluster: Cluster, family: str, directory: Path, *, force: bool, dry_run: bool) -> FileTrees:
-    """Render the files for hosts of an OS family, and write them. Raises RefusedError and UsageError."""
+    """Render the files for hosts of an OS family, and write them unless this is a dry run.
+
+    Raises RefusedError if the folder is not empty and `force` is not set, and UsageError if it cannot be written.
+    """
     trees = rendered.all_files(cluster, assumed(family))
     shared = _too_large_to_copy(trees)
     if not dry_run or os.path.exists(directory):
@@ -47,6 +56,7 @@ def write_files(cluster: Cluster, family: str, directory: Path, *, force: bool, 
 def _write_trees(
     directory: Path, trees: Mapping[str, Sequence[rendered.Rendered]], shared: Mapping[str, rendered.Rendered]
 ) -> None:
+    """Write each host's folder and the shared one. A file that has moved between them is deleted from its old place."""
     for host, files in trees.items():
         own = [file for file in files if shared.get(file.path) != file]
         _write(f"{directory}/{host}", own, gone=shared.keys() - {file.path for file in own})
@@ -56,7 +66,7 @@ def _write_trees(
 
 
 def _prepare(directory: Path, force: bool) -> None:
-    """Create the folder. Raises RefusedError if it is not empty, UsageError if it cannot be created."""
+    """Create the folder. Raises UsageError if that fails, and RefusedError if it has contents and `force` is off."""
     try:
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         occupied = any(directory.iterdir())
@@ -67,9 +77,9 @@ def _prepare(directory: Path, force: bool) -> None:
 
 
 def _too_large_to_copy(trees: Mapping[str, Sequence[rendered.Rendered]]) -> dict[str, rendered.Rendered]:
-    """Files, by path, whose copies for all hosts would take more than COPIES.
+    """Return the files whose copies for all hosts would have more than `COPIES` characters, by path.
 
-    Such a file names every host, and every host has it: the copies grow with the square of the number of hosts.
+    Such a file lists every host and is on every host, so its copies grow with the square of the number of hosts.
     """
     least = COPIES // (len(trees) or 1)
     counts = Counter(file for files in trees.values() for file in files if len(file.content) > least)
@@ -81,7 +91,10 @@ def _too_large_to_copy(trees: Mapping[str, Sequence[rendered.Rendered]]) -> dict
 
 
 def _write(root: str, files: Iterable[rendered.Rendered], gone: Iterable[str] = ()) -> None:
-    """Write files into a folder, each whole. `gone` are paths that an earlier run may have left there."""
+    """Write the files below `root`, and delete the paths in `gone`, which an earlier run may have left there.
+
+    No file is left half written. Raises UsageError.
+    """
     path = root
     try:
         new = _make(root)
@@ -92,6 +105,8 @@ def _write(root: str, files: Iterable[rendered.Rendered], gone: Iterable[str] = 
                 if folder not in made:
                     _make(f"{root}{folder}")
                     made.add(folder)
+
+            # In an existing folder, write under a temporary name, so that a failure leaves the old file intact.
             if new:
                 _create(path, file)
             else:
@@ -101,6 +116,7 @@ def _write(root: str, files: Iterable[rendered.Rendered], gone: Iterable[str] = 
                     os.unlink(temporary)
                 _create(temporary, file)
                 os.replace(temporary, path)
+
         for obsolete in () if new else gone:
             path = f"{root}{obsolete}"
             with suppress(FileNotFoundError, NotADirectoryError):
@@ -127,7 +143,7 @@ def _above(path: str) -> tuple[str, ...]:
 
 
 def _create(path: str, file: rendered.Rendered) -> None:
-    """Make a file with its final mode from the beginning; nothing is left of one that cannot be written whole."""
+    """Create a file that has its final mode before it has any content. It is deleted if the write fails."""
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     try:
         os.fchmod(descriptor, int(file.mode, 8))

@@ -1,4 +1,8 @@
-"""Runs the preflight checks: for `mesosctl check`, and before an interactive `bootstrap` sets up new hosts."""
+"""Runs the preflight checks, which test whether hosts are fit to be set up, and change nothing.
+
+`mesosctl check` runs them on the selected hosts. An interactive `bootstrap` runs them before it sets up new hosts. The
+checks themselves are in `inspection/check`.
+"""
 
 from __future__ import annotations
 
@@ -20,19 +24,27 @@ from mesosctl.support.text import plural
 from mesosctl.tasks.identity import servers
 
 LEFT_TO_THE_RUN = (SAFETY, "lock", "proxy-override", "authentication")
-"""`bootstrap` looks after these itself. The lock that the check would find is its own."""
+"""The checks whose results `bootstrap` ignores, because it deals with their subjects itself.
+
+The check for locks, for example, would find only the lock of `bootstrap`.
+"""
 INSTALLED_BY_BOOTSTRAP = ("tools", "python", "selinux")
-"""Their warnings announce what `bootstrap` is about to do, and its plan lists that."""
+"""The checks whose warnings `bootstrap` does not print. They announce what it is about to do, as its plan does."""
 
 
 @dataclass(frozen=True, slots=True)
 class Preflight:
+    """The findings of the checks, and the facts of the hosts that answered."""
+
     results: Sequence[Problem]
     facts: Mapping[str, Facts]
 
 
 def check_hosts(context: ClusterReader) -> Preflight:
-    """Check the selected hosts, and change nothing. Raises KeyboardInterrupt."""
+    """Gather detailed facts from the selected hosts, and return the findings of all checks.
+
+    Nothing is changed. Raises KeyboardInterrupt after Ctrl-C.
+    """
     source = context.source
     with context.open_run() as run:
         gather_deeply(run)
@@ -42,6 +54,7 @@ def check_hosts(context: ClusterReader) -> Preflight:
             source.survey(run, steps_for(context.limit))
         else:
             run.gather_extra(Extra.PACKAGES, package_removals.with_packages)
+
     results = findings(run.cluster, run.facts, run.report.failures, unchecked)
     return Preflight([source.finding(result) for result in results] if source else results, run.facts)
 
@@ -52,14 +65,15 @@ def have_passed(results: Sequence[Problem]) -> bool:
 
 
 def new_hosts_are_fit(context: ClusterReader) -> None:
-    """The hosts that have no services yet must pass, unless the operator accepts a check's id.
+    """Raise RefusedError if a host that has no services yet fails a check, unless the operator accepts its id.
 
-    Installed hosts are not judged, because `bootstrap` is also the cure for many of their errors, such as an expired
-    certificate.
+    Warnings are printed. Hosts that are set up already are not judged, because `bootstrap` is also the cure for many of
+    their errors, such as an expired certificate.
     """
     new_hosts = _new_hosts(context)
     if not new_hosts:
         return
+
     _try_proxy_login(context)
     results = merged(
         result
@@ -71,7 +85,9 @@ def new_hosts_are_fit(context: ClusterReader) -> None:
         if warning.severity is Severity.WARNING and warning.id not in INSTALLED_BY_BOOTSTRAP:
             advice = f"\n  → {warning.fix}" if warning.fix else ""
             context.events.warn(f"warning: {warning.where or 'the cluster'}: {warning.text} [{warning.id}]{advice}")
-    can_continue = bool(context.facts)  # --accept cannot supply a login
+
+    # If no host could be logged in to, --accept would not help.
+    can_continue = bool(context.facts)
     errors = [replace(result, may_be_accepted=can_continue) for result in results if result.severity is Severity.ERROR]
     refuse(errors, context.accepted)
     verdict = "failed, and were accepted" if errors else "passed"
@@ -79,7 +95,10 @@ def new_hosts_are_fit(context: ClusterReader) -> None:
 
 
 def _try_proxy_login(context: ClusterReader) -> None:
-    """From one host, before all of them try their package sources: that many wrong passwords would lock the account."""
+    """Test the proxy's login from one host, and raise RefusedError if the proxy rejects it.
+
+    This comes before all hosts try their package sources, because so many wrong passwords would lock the account.
+    """
     reached = [host for host in context.limit.hosts if host.name in context.facts]
     if not (reached and context.cluster.proxy.configured):
         return
@@ -92,7 +111,10 @@ def _try_proxy_login(context: ClusterReader) -> None:
 
 
 def _new_hosts(context: ClusterReader) -> list[str]:
-    """A host that does not answer counts as new only if the whole cluster is: a running one works without it."""
+    """Return the names of the selected hosts that have none of the cluster's services yet.
+
+    A host that does not answer counts as new only if the whole cluster is new. A running cluster works without it.
+    """
     selected = [host.name for host in context.limit.hosts]
     installed = {name for name, facts in context.facts.items() if facts.enabled}
     if not installed:

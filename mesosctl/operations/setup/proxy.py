@@ -1,4 +1,8 @@
-"""`proxy set` and `proxy unset`, and what `bootstrap` says about the proxy."""
+"""The operations behind `mesosctl proxy set` and `proxy unset`, and the proxy warnings that `bootstrap` prints.
+
+The proxy is the HTTP proxy through which the hosts reach the internet. The operations write or remove its settings for
+every tool on the hosts, such as the package manager and Docker, and for the cluster's own services.
+"""
 
 from __future__ import annotations
 
@@ -27,16 +31,23 @@ STEPS = (
     Step(Stage("proxy-ingress", "The ingress", ()), services.ingress),
     Step(Stage("proxy-alerts", "Alertmanager", (), canary=True), services.alertmanager),
 )
-"""The settings of every tool with the restart of Docker, and then our own services that use the proxy."""
+"""The steps of both operations.
+
+The first writes the settings of every tool, and restarts Docker. The others update the cluster's services that use the
+proxy.
+"""
 
 
 class SetProxy(StepsOperation):
-    """Tries the new settings before it writes them: a wrong password would cut every tool off."""
+    """Writes the proxy settings to the selected hosts.
+
+    It tests them first, because a wrong password would cut every tool off from the internet.
+    """
 
     tries_proxy = True
 
     def __init__(self, url: str | None = None) -> None:
-        """A `url` takes the place of the inventory's. Raises UsageError."""
+        """If `url` is given, it replaces the proxy's URL in the inventory. Raises UsageError if it is not valid."""
         super().__init__(action="proxy set", steps=STEPS, question="Write these proxy settings?")
         self._url = _address(url) if url else None
 
@@ -61,13 +72,14 @@ class SetProxy(StepsOperation):
         return outcome
 
     def _inventory(self, context: ClusterReader) -> bytes | None:
-        """Its new text; None if it stays as it is."""
+        """Return the text of the inventory with the new URL, or None if the inventory stays as it is."""
         path = context.cluster.path
         text = edit.with_proxy(path, self._url) if self._url else None
         return text if text and text != edit.read(path) else None
 
 
 def _address(url: str) -> ProxyUrl:
+    """Parse a URL from the command line. Raises UsageError if it is not a proxy's URL, or contains a login."""
     try:
         address = PROXY_ADDRESS.parse(url)
     except Wrong as wrong:
@@ -80,7 +92,7 @@ def _address(url: str) -> ProxyUrl:
 
 
 def _selected(context: ClusterReader, edited: Reader) -> Reader:
-    """The edited cluster with the hosts that --limit has selected."""
+    """Return the `edited` context, limited to the hosts that `--limit` has selected in `context`."""
     return edited.on(*(edited.cluster.host(host.name) for host in context.limit.hosts))
 
 
@@ -103,6 +115,7 @@ class UnsetProxy(StepsOperation):
 
 
 def _unsetting(step: Step) -> Step:
+    """Return a step that applies `step` as if the cluster had no proxy."""
     # The run keeps the declared cluster, so that diffs still mask its password.
     return Step(
         step.stage, lambda cluster, host, facts: step.resources(_without_proxy(cluster), host, facts), Effect.REMOVE
@@ -115,11 +128,15 @@ def _without_proxy(cluster: Cluster) -> Cluster:
 
 
 def review(context: ClusterReader, *, overrides: bool) -> None:
-    """Warn about what concerns this run. With `overrides` the hosts are searched for settings that take precedence."""
+    """Print the warnings about the proxy settings that concern this run.
+
+    With `overrides`, the hosts are also searched for other settings that take precedence over ours.
+    """
     if not context.cluster.proxy.configured:
         return
     reached = proxy_gate.list_reached_hosts(context)
-    is_new = sum(map(len, proxy_gate.find_previous_proxies(context).values())) == len(reached)  # no host has it yet
+    # The proxy is new if no host has it yet.
+    is_new = sum(map(len, proxy_gate.find_previous_proxies(context).values())) == len(reached)
     for warning in _warnings(context, reached, is_new=is_new):
         context.events.warn(f"warning: {warning}")
     if overrides:
@@ -127,7 +144,10 @@ def review(context: ClusterReader, *, overrides: bool) -> None:
 
 
 def _warnings(context: ClusterReader, hosts: Sequence[Host], *, is_new: bool) -> Iterator[str]:
-    """Likely mistakes, and advice about what this run introduces. `check` has the advice at any time."""
+    """Yield the likely mistakes in the proxy settings, and advice about what this run introduces.
+
+    Later runs do not repeat the advice, but `mesosctl check` gives it at any time.
+    """
     yield from proxy_advice.warnings(context.cluster)
     if is_new:
         yield from proxy_advice.login_notes(context.cluster)
@@ -142,15 +162,17 @@ def _warn_of_overrides(context: ClusterReader) -> None:
         run.gather()
         by_host = proxy_overrides.gather(run)
     for hosts, override in proxy_gate.group_by_finding(by_host):
-        if override.tool != "maven":  # the run itself repairs that
+        # The run itself repairs Maven's settings.
+        if override.tool != "maven":
             proxy_gate.warn(context, hosts, override)
 
 
 def name_outdated_apps(context: ClusterWriter) -> None:
-    """After an operation that has changed the proxy of new tasks, say which apps still have the previous one."""
+    """If the operation has changed the proxy settings of running agents, list the apps that still use the old ones."""
     reports = context.change_log.reports
     if any(report.interrupted for report in reports):
         return
+
     changed = {
         name
         for report in reports
@@ -163,6 +185,7 @@ def name_outdated_apps(context: ClusterWriter) -> None:
     agents = [context.cluster.host(name) for name in sorted(changed & installed)]
     if not agents:
         return
+
     from mesosctl.inspection.proxy import proxy_processes  # most runs need no client of Marathon
 
     with context.on(*agents).open_run() as run:
@@ -174,8 +197,11 @@ def name_outdated_apps(context: ClusterWriter) -> None:
 
 
 def explain_failures(context: ClusterReader, report: Report) -> None:
-    """If downloads failed because the proxy refuses the login, say so in the report. Package managers only print a
-    status, which could be the mirror's as well."""
+    """If downloads have failed because the proxy rejects the login, add that to the failures in the report.
+
+    Package managers print only an HTTP status, which could also come from the mirror. So the proxy is tested from the
+    first host that failed.
+    """
     proxy = context.cluster.proxy
     failures = {
         name: failure for name, failure in report.failures.items() if failure.cause in proxy_trial.DOWNLOAD_FAILURES

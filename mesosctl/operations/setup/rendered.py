@@ -1,7 +1,8 @@
-"""The files of a host as plain data, without contacting it.
+"""Computes the files that mesosctl would write on a host, without contacting it, for `mesosctl render`.
 
-A block of a shared file becomes `PATH.block-NAME`, and a single line `PATH.setting-KEY`, because only the host knows
-the rest of the file.
+The files come from the resources of each component, such as ZooKeeper or Mesos. In some files mesosctl manages only a
+block or a single line, and only the host knows the rest. Such a block is rendered as the file `PATH.block-NAME`, and
+such a line as `PATH.setting-KEY`.
 """
 
 from __future__ import annotations
@@ -26,13 +27,15 @@ class Rendered:
 
 
 def files(cluster: Cluster, host: Host, facts: Facts) -> list[Rendered]:
-    """All files that the components write on a host, in the order of the stages."""
+    """Return all files that the components write on a host, in the order of the stages."""
     return [file for name in COMPONENT_NAMES for file in of_component(name, cluster, host, facts)]
 
 
 def all_files(cluster: Cluster, facts: Facts) -> dict[str, list[Rendered]]:
-    """`files` of each host, by its name. Files that follow from a host's roles are created once for all hosts with
-    the same roles."""
+    """Return the files of each host, by host name.
+
+    Files that depend only on a host's roles are rendered once for all hosts with the same roles.
+    """
     made: dict[tuple[str, frozenset[Role]], list[Rendered]] = {}
 
     def of(name: str, host: Host) -> list[Rendered]:
@@ -47,7 +50,7 @@ def all_files(cluster: Cluster, facts: Facts) -> dict[str, list[Rendered]]:
 
 
 def of_component(name: str, cluster: Cluster, host: Host, facts: Facts) -> list[Rendered]:
-    """The files that one component writes on a host."""
+    """Return the files that one component writes on a host. Empty files are left out."""
     resources = module_of(name).resources(cluster, host, facts)
     return [file for file in map(_rendered, resources) if file and file.content]
 

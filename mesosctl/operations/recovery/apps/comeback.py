@@ -1,4 +1,9 @@
-"""The definitions with which missing apps come back, and the two releases that apply them."""
+"""Creates and starts the apps that `mesosctl restore --app` finds missing from the cluster.
+
+A `Comeback` is such an app or pod, with the definition that it will get. It is applied twice. `create_suspended`
+creates it without instances, and with a label that marks the restore as unfinished. Once its volumes have their data,
+`start_apps` applies it with its instances and without the label.
+"""
 
 from __future__ import annotations
 
@@ -24,8 +29,12 @@ from mesosctl.shared.marathon_model.answers.verdict import Code, Verdict
 from mesosctl.shared.marathon_model.own_labels import BY_RESTORE, NEVER_ROOT, SUSPENDED
 
 SOURCE = "the backup"
+"""What messages call the origin of the definitions, in place of a file name."""
 _AS_IT_WAS = (*(code.value for code in Code), WAITING_DATA)
-"""An app has run with its probable mistakes before, so it comes back with them."""
+"""The ids of all warnings about probable mistakes in a definition.
+
+They are accepted, because the app has run with those mistakes before.
+"""
 _OWN_DEFINITION = (
     "nothing was changed. To restore the data anyway, apply a corrected definition with `instances: 0`, and add "
     "--replace-volume"
@@ -38,21 +47,23 @@ class Obstacle(StrEnum):
     NO_DATA = "no-data"
     """The backup lacks its volumes, and it must not start on empty ones by itself."""
     NO_AGENT = "no-agent"
-    """Its constraints name none of the agents. Its restore stays unfinished until they do."""
+    """Its constraints match none of the agents. Its restore stays unfinished until they do."""
     OTHER_MESOS = "other-mesos"
     """This cluster's agents cannot run it as it is."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Comeback:
-    """An app or a pod that is missing, or that an interrupted restore has created."""
+    """An app or a pod to bring back: one that is missing, or that an interrupted restore has created."""
 
     definition: Spec
-    """With the backup's number of instances."""
+    """Its definition, with the number of instances that it had in the backup."""
     exists: bool
+    """Whether an interrupted restore has already created it."""
     is_never_root: bool = False
+    """Whether it had Marathon's mark that keeps its tasks from running as root."""
     taken_ports: Sequence[int] = ()
-    """Its service ports that other apps have by now. Marathon assigns new ones."""
+    """Those of its service ports that other apps have by now. Marathon assigns new ones instead."""
     obstacle: Obstacle | None = None
 
     @property
@@ -65,6 +76,7 @@ class Comeback:
 
     @property
     def suspended(self) -> Spec:
+        """The definition with which it is created: without instances, and labelled as an unfinished restore."""
         labels = {**specs.labels_of(self.definition), SUSPENDED: BY_RESTORE}
         if self.is_never_root:
             labels[NEVER_ROOT] = "true"
@@ -72,24 +84,37 @@ class Comeback:
 
     @property
     def final(self) -> Spec:
+        """The definition that it has after the restore."""
         return specs.with_instances(self.definition, 0) if self.obstacle else self.definition
 
 
 def is_unfinished(present: Spec, residents: Iterable[Resident]) -> bool:
-    """Whether a restore has created this app, and it has never run. Only then may its volumes be filled unasked."""
+    """Whether a restore has created the app `present`, and it has never run.
+
+    Only then may its volumes be filled without `--replace-volume`. `residents` are the cluster's instances with
+    persistent volumes.
+    """
     is_labelled = specs.labels_of(present).get(SUSPENDED) == BY_RESTORE and specs.instances_of(present) == 0
     own = (resident for resident in residents if resident.app == present["id"])
     return is_labelled and all(resident.stopped and resident.incarnation == 1 for resident in own)
 
 
 def of_unfinished(present: Spec, saved: Spec) -> Comeback:
-    """It keeps its definition, in which the operator may have corrected what stopped the first run."""
+    """Return the comeback of an app that an interrupted restore has created.
+
+    It keeps its `present` definition, in which the operator may have corrected what stopped the first run. Only the
+    number of instances comes from the `saved` one.
+    """
     definition = specs.without_labels(specs.definition_of(present), SUSPENDED, NEVER_ROOT)
     return Comeback(definition=specs.with_instances(definition, specs.instances_of(saved)), exists=True)
 
 
 def of_missing(saved: Spec, others: Iterable[Spec], *, is_never_root: bool) -> Comeback:
-    """Marathon gives the service ports of a destroyed app to the next new one, so they may belong to `others`."""
+    """Return the comeback of a missing app, from its `saved` definition.
+
+    Marathon gives the service ports of a destroyed app to the next new one. Ports that now belong to one of the
+    `others` are therefore set to 0 in `saved`, unless the app has `requirePorts`.
+    """
     used = {holder[field] for other in others for holder, field in _service_ports(other)}
     taken = []
     for holder, field in _service_ports(saved):
@@ -100,14 +125,14 @@ def of_missing(saved: Spec, others: Iterable[Spec], *, is_never_root: bool) -> C
 
 
 def _service_ports(definition: Spec) -> Iterator[tuple[Spec, str]]:
-    """Each object that has a service port, and the name of that field."""
+    """Yield each part of the definition that has a service port, with the name of the field that holds it."""
     mappings = (definition.get("container") or {}).get("portMappings") or ()
     yield from ((port, "port") for port in definition.get("portDefinitions") or () if port.get("port"))
     yield from ((mapping, "servicePort") for mapping in mappings if mapping.get("servicePort"))
 
 
 def secret_sources(definition: Spec) -> dict[str, str]:
-    """The names of its secrets, by the fields that Marathon's findings name."""
+    """Return the names of the secrets that a definition uses, by the field path under which Marathon reports them."""
     declared = (definition.get("secrets") or {}).items()
     return {f"/secrets({local})/source": secret_name(secret["source"]) for local, secret in declared}
 
@@ -118,16 +143,22 @@ def judge(
     groups: Sequence[Spec],
     coming_secrets: Collection[str],
 ) -> Verdict:
-    """Return Marathon's verdict on the apps as they will run. Raises RefusedError if it would not take them."""
+    """Let Marathon check the final definitions and the groups in a dry run, and return its findings.
+
+    Raises RefusedError if Marathon would reject one. A missing secret is no reason for that if it is among
+    `coming_secrets`, which the restore will set first.
+    """
     if not comebacks:
         return Verdict()
     plan = _release([*groups, *(comeback.final for comeback in comebacks)], WaitOptions()).plan(connection)
+
     solved = {
         (comeback.id, field)
         for comeback in comebacks
         for field, name in secret_sources(comeback.definition).items()
         if name in coming_secrets
     }
+
     refusals = tuple(finding for finding in plan.verdict.refusals if (finding.id, finding.field) not in solved)
     if error := admission.refusal(Verdict(refusals=refusals), command="restore"):
         is_locked = all(finding.code == Code.LOCKED for finding in refusals)
@@ -150,7 +181,10 @@ def start(connection: ClusterConnection, comebacks: Sequence[Comeback], emit: Em
 
 
 def _release(definitions: Sequence[Spec], options: WaitOptions) -> ApplyApps:
-    """One that fails stays in place: there is nothing better to return to."""
+    """Return the operation that applies these definitions.
+
+    A failure is not rolled back, because there is no better version to return to.
+    """
     return ApplyApps(
         definitions=[Definition(SOURCE, body) for body in definitions],
         options=options,

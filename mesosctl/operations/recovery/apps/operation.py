@@ -1,4 +1,10 @@
-"""The operation of `restore --app`."""
+"""The operation behind `mesosctl restore --app`, which brings back single apps and pods from a backup.
+
+A missing app is created again from the backup's definition, which is called its "comeback". An app that exists keeps
+its definition. The backup's data is copied into the persistent volumes of missing apps, and with `--replace-volume`
+also into those of existing ones. That is called a "refill". A "resident" is an instance with persistent volumes, and
+the "trash" is where an agent keeps replaced or destroyed volumes for a while.
+"""
 
 from __future__ import annotations
 
@@ -52,15 +58,15 @@ class AppPlan:
 
     saved: SavedApp
     definition: Spec
-    """The one that it will run."""
+    """The definition that it will run with."""
     comeback: Comeback | None = None
-    """None if it exists, and keeps its definition."""
+    """How it is created again. None if it exists, and keeps its definition."""
     refill: RefillPlan | None = None
-    """None if no volume will be filled."""
+    """How its volumes get the backup's data. None if no volume will be filled."""
     unavailable: Sequence[Resident] = ()
     """Its instances whose volumes no agent reports, and which this restore leaves as they are."""
     loss: LostVolume | None = None
-    """Set if it keeps the empty volume that it got after the backup was made."""
+    """Set if it lost a volume after the backup was made, and this restore leaves it with the empty replacement."""
 
     @property
     def instances(self) -> int:
@@ -77,9 +83,9 @@ class PreviousData:
 
     volume: StoredVolume
     place: str
-    """Where they will be set aside; "" for the trash."""
+    """The path at which the contents will be set aside, or "" if they go to the trash."""
     incoming_bytes: int
-    """All that will be filled in on its disk."""
+    """The size of all data that the restore will write to the volume's disk."""
 
     @property
     def is_kept(self) -> bool:
@@ -88,6 +94,8 @@ class PreviousData:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestoreAppsPlan(Plan):
+    """What `restore --app` will do, and what the operator should know before it does."""
+
     apps: Sequence[AppPlan] = ()
     groups: Sequence[Spec] = ()
     """The selected groups that are missing."""
@@ -96,13 +104,15 @@ class RestoreAppsPlan(Plan):
     secrets: Sequence[ComparedSecret] = ()
     previous: Sequence[PreviousData] = ()
     endangered: Sequence[EndangeredEntry] = ()
+    """The entries of the trash that may be deleted to make room for the restored data."""
     newer: Sequence[StoredVolume] = ()
     """Data of these apps in the trash, or in volumes without an instance, that may be newer than the backup's."""
     verdict: Verdict = field(default_factory=Verdict)
+    """Marathon's findings about the definitions of the missing apps."""
     arrival: outgrowing.Arrival | None = None
-    """Set if the backup is from the bundled runtime, and the cluster has another."""
+    """Set if the backup comes from the bundled runtime (mesosctl's own Mesos), and the cluster runs another."""
     is_marathon_current: bool = True
-    """False if it is of a release that cannot give apps their marks and instances their host names."""
+    """False if Marathon is too old to restore an app's never-root mark and the host names of its instances."""
 
     @property
     def comebacks(self) -> list[Comeback]:
@@ -114,13 +124,16 @@ class RestoreAppsPlan(Plan):
 
     @property
     def mismatched_secrets(self) -> list[str]:
-        """Those that keep another value than the one that the restored data were saved with."""
+        """The secrets of refilled apps that keep a value which differs from the one that they had in the backup."""
         filled = (app for app in self.apps if app.refill)
         used = {name for app in filled for name in comeback.secret_sources(app.definition).values()}
         return [secret.name for secret in self.secrets if secret.state is SecretState.DIFFERS and secret.name in used]
 
     def is_within_reach(self, entry: StoredVolume) -> bool:
-        """Whether `volume restore` will be able to give an entry to its app. Data cannot leave their disk."""
+        """Whether `volume restore` will still be able to give this trash entry to its app after the restore.
+
+        An entry cannot leave its disk, so a refilled app must have a volume on that disk.
+        """
         filling = next((app.refill for app in self.apps if app.saved.id == entry.app), None)
         if filling is None:
             return True
@@ -129,27 +142,34 @@ class RestoreAppsPlan(Plan):
 
 @dataclass(kw_only=True)
 class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
+    """Restores the selected apps, pods and groups of a backup."""
+
     data: Data
+    """The backup's contents of ZooKeeper."""
     made: float
     """When the backup was made, in seconds since the epoch."""
     selection: Collection[str]
-    """Apps, pods and groups."""
+    """The ids of the apps, pods and groups to restore."""
     replaced: Collection[str] = ()
-    """Those of them whose volumes are filled even if they exist."""
+    """The ids of those whose volumes are filled even if the app exists (`--replace-volume`)."""
     keys: SecretKeys = field(default=(), repr=False)
     """The backup's keys for the secrets of apps."""
     saved: SavedData | None = None
+    """The backup's data of persistent volumes, or None if it has none."""
     registries: Sequence[str] = ()
-    """Those for which the backup's cluster had logins."""
+    """The Docker registries for which the backup's cluster had logins."""
     emit: EmitAppEvent = field(default=lambda event: None)
+    """Receives the progress of the apps as they start."""
     action = accepts_with = "restore"
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        return ()  # nothing is configured, and an agent refuses to fill a volume that is in use
+        # No host needs a lock: nothing is configured, and an agent refuses to fill a volume that is in use.
+        return ()
 
     # The plan.
 
     def plan(self, context: ClusterReader) -> RestoreAppsPlan:
+        """Compare the selected part of the backup with the cluster, and plan each app, its volumes and its secrets."""
         selected = saved_apps.select(self.data, self.saved.volumes if self.saved else (), self.selection)
         self._require_saved_volumes(selected)
 
@@ -194,7 +214,10 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         )
 
     def _require_saved_volumes(self, selected: Sequence[SavedApp]) -> None:
-        """--replace-volume must not pass for done if there is nothing to replace the data with."""
+        """Raise RefusedError if `--replace-volume` names an app whose data is not in the backup.
+
+        Otherwise the command would seem to succeed without having replaced anything.
+        """
         with_data = [app.id for app in selected if app.instances]
         lacking = [app.id for app in selected if app.lacks_data and is_selected(app.id, self.replaced)]
         if lacking:
@@ -207,10 +230,12 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     def _comebacks(
         self, selected: Sequence[SavedApp], present: Mapping[str, Spec], users: VolumeUsers
     ) -> dict[str, Comeback]:
+        """Return a comeback for each selected app that is missing, or whose restore is unfinished, by id."""
         comebacks = {}
         for app in selected:
             existing = present.get(app.id)
-            if existing is None or "groups" in existing:  # Marathon's verdict refuses an id that a group has taken
+            # If a group has taken the id, the app counts as missing, and Marathon's validation will refuse it.
+            if existing is None or "groups" in existing:
                 comebacks[app.id] = comeback.of_missing(
                     app.definition, present.values(), is_never_root=app.is_never_root
                 )
@@ -221,10 +246,14 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     def _arrival(
         self, context: ClusterReader, selected: Sequence[SavedApp], comebacks: Mapping[str, Comeback]
     ) -> outgrowing.Arrival | None:
-        """Only a definition that comes from the backup can meet the differences of another Mesos."""
+        """Return what will differ for the missing apps on this cluster's Mesos, or None if it is the backup's kind.
+
+        Apps that exist are left out, because their definitions do not come from the backup.
+        """
         arriving = [app for app in selected if app.id in comebacks]
         if not (arriving and outgrowing.applies(context.cluster, context.facts, self.data)):
             return None
+
         definitions = [
             _parsed(comebacks[app.id].definition) if comebacks[app.id].exists else app.spec for app in arriving
         ]
@@ -245,6 +274,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         users: VolumeUsers,
         arrival: outgrowing.Arrival | None,
     ) -> AppPlan:
+        """Plan the restore of one app. `returning` is its comeback, or None if it exists and keeps its definition."""
         if returning is None:
             return self._plan_existing(context, app, present[app.id], users)
 
@@ -254,6 +284,10 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         return AppPlan(saved=app, definition=returning.definition, comeback=returning, refill=filling)
 
     def _plan_existing(self, context: ClusterReader, app: SavedApp, definition: Spec, users: VolumeUsers) -> AppPlan:
+        """Plan the restore of an app that exists: its volumes are filled only with `--replace-volume`.
+
+        Without that option, raises RefusedError if an earlier refill of the app was interrupted.
+        """
         if app.instances and is_selected(app.id, self.replaced):
             filling = _plan_refill(context, app, definition, users, is_new=False)
             return AppPlan(saved=app, definition=definition, refill=filling)
@@ -265,6 +299,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         return AppPlan(saved=app, definition=definition, unavailable=_unavailable(app, users))
 
     def _fills(self, context: ClusterReader, apps: Sequence[AppPlan]) -> Iterator[Fill]:
+        """Yield the size of each volume that will be filled, and where it is or may be created."""
         for app in apps:
             if app.refill and self.saved:
                 existing = {item.saved: item.volume.id for item in app.refill.replacements}
@@ -273,7 +308,10 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
                     yield Fill(size=self.saved.size_of(volume), volume_id=existing.get(volume, ""), hosts=hosts)
 
     def _newer_data(self, selected: Sequence[SavedApp], users: VolumeUsers) -> list[StoredVolume]:
-        """If the backup lacks an app's data, any are better than none."""
+        """Return the trash entries and ownerless volumes of these apps that may be newer than the backup's data.
+
+        If the backup lacks an app's data, they count whatever their age.
+        """
         since = {app.id: 0.0 if app.lacks_data else self.made for app in selected}
         trash = (entry for agent in users.holdings for entry in agent.trash if entry.app in since)
         trashed = [entry for entry in trash if entry.since is None or entry.since > since[entry.app]]
@@ -281,6 +319,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         return [*trashed, *(volume for volume in live if users.is_orphaned(volume) or not users.owner(volume))]
 
     def check(self, plan: RestoreAppsPlan, context: ClusterReader) -> None:
+        """Refuse every loss and risk of the plan that the operator has not accepted."""
         problems = [
             *(plan.arrival.refusals() if plan.arrival else ()),
             *_lost_trash(plan),
@@ -297,6 +336,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     # Carrying it out.
 
     def apply(self, plan: RestoreAppsPlan, context: ClusterWriter) -> Outcome:
+        """Set the missing secrets, create the missing apps, fill the volumes, and start the apps."""
         with closing(ClusterConnection.through_ssh(context.cluster)) as connection:
             _require_still_missing(connection, plan.comebacks)
             secrets.set_missing(context, connection.marathon, plan.secrets)
@@ -322,6 +362,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         return Outcome()
 
     def _fill(self, plan: RestoreAppsPlan, context: ClusterWriter) -> list[Refill]:
+        """Fill the volumes of one app after the other, and return the refills, with which to wait for the apps."""
         refills = []
         for app in plan.apps:
             if app.refill and self.saved:
@@ -343,7 +384,10 @@ def _unavailable(app: SavedApp, users: VolumeUsers) -> list[Resident]:
 def _plan_refill(
     context: ClusterReader, app: SavedApp, definition: Spec, users: VolumeUsers, *, is_new: bool
 ) -> RefillPlan:
-    """Raises RefusedError, also if volumes would be given up although no other agent may take the app."""
+    """Plan how the app's volumes get the backup's data.
+
+    Raises RefusedError if they cannot, or if volumes would be given up although no responding agent may run the app.
+    """
     if not _unavailable(app, users):
         return refill.plan(app, definition, users, is_new=is_new)
 
@@ -362,7 +406,10 @@ def _plan_refill(
 
 
 def _require_available(apps: Sequence[AppPlan]) -> None:
-    """A restore that has nothing to do must not pass for done while an app waits for data that the backup has."""
+    """Raise RefusedError if no agent reports the volume of an app whose data is in the backup.
+
+    This is called if the restore has nothing to do. It must not seem to succeed while such an app waits for its data.
+    """
     for app in apps:
         if app.unavailable and app.saved.instances:
             site = app.unavailable[0].site
@@ -380,6 +427,7 @@ def _parsed(definition: Spec) -> RunSpec:
 def _obstacle(
     context: ClusterReader, app: SavedApp, returning: Comeback, arrival: outgrowing.Arrival | None
 ) -> Obstacle | None:
+    """Return why a missing app must come back without instances, or None if it can start."""
     if app.lacks_data:
         return Obstacle.NO_DATA
     needs_agent = app.instances or specs.instances_of(returning.definition)
@@ -389,7 +437,11 @@ def _obstacle(
 
 
 def _previous_data(context: ClusterReader, apps: Sequence[AppPlan], cost: FillCost) -> list[PreviousData]:
-    """What an interrupted restore has put into the volumes of a new app is only a copy, and is left out."""
+    """Return the contents that the restore will replace in the volumes of existing apps.
+
+    The volumes of an app that an interrupted restore has created are left out, because they hold only a copy of the
+    backup.
+    """
     existing = {app.saved.id for app in apps if not app.comeback}
     return [
         PreviousData(
@@ -403,13 +455,16 @@ def _previous_data(context: ClusterReader, apps: Sequence[AppPlan], cost: FillCo
 
 
 def _require_still_missing(connection: ClusterConnection, comebacks: Sequence[Comeback]) -> None:
-    """A pipeline may have deployed one while the operator was asked. Its definition must not be replaced."""
+    """Raise RefusedError if one of the missing apps exists by now.
+
+    A pipeline may have deployed it while the operator was being asked, and that definition must not be replaced.
+    """
     missing = {item.id for item in comebacks if not item.exists}
     if created := sorted(missing.intersection(connection.ids() if missing else ())):
         raise RefusedError(f"{some(created, 'in all')}: created meanwhile; nothing was changed", fix="run this again")
 
 
-# What the operator has to accept.
+# Refusals, which the operator can override with --accept.
 
 
 def _lost_trash(plan: RestoreAppsPlan) -> Iterator[Problem]:
@@ -447,7 +502,11 @@ def _lost_hosts(plan: RestoreAppsPlan) -> Iterator[Problem]:
 
 
 def _split_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
-    """The one probable mistake that depends on what has been deployed since the backup."""
+    """Yield a refusal for each app that would get a new volume behind a VIP which serves another app's data.
+
+    Marathon's other warnings are accepted. This is the only one that depends on what has been deployed since the
+    backup.
+    """
     for mistake in plan.verdict.mistakes:
         if mistake.code == Code.SPLIT_DATA:
             fix = "clients would be split between two sets of data. Destroy the other app, or give it another VIP"
@@ -455,6 +514,7 @@ def _split_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
 
 
 def _too_old(plan: RestoreAppsPlan) -> Iterator[Problem]:
+    """Yield a refusal for the never-root marks and for the host names that an old Marathon cannot restore."""
     fix = "upgrade the cluster first: mesosctl upgrade"
     if marked := [item.id for item in plan.comebacks if item.is_never_root]:
         text = f"this Marathon would let these run as root, which they were kept from: {some(marked, 'in all')}"

@@ -1,7 +1,12 @@
-"""Gives the instances of one app the data of a backup.
+"""Copies a backup's data into the persistent volumes of one app, for `mesosctl restore --app`.
 
-All of them are stopped together, because a member that kept running would replicate the damage to the others. Their
-holds have no lease: once a volume has been filled, none may start before all have.
+`plan_refill` matches the instances in the backup with the app's present ones, which Marathon calls "residents".
+`Refill` then "holds" them, which makes Marathon keep them stopped, fills their volumes, and releases them. An
+instance's "site" is the host and the volumes that it has, and a "suspended" instance is one that was left out when its
+app was scaled down.
+
+All instances are stopped together, because a member of a database that kept running would replicate its damaged data to
+the others. The holds never expire: once one volume has been filled, no instance may start before all have been.
 """
 
 from __future__ import annotations
@@ -28,16 +33,18 @@ from mesosctl.operations.storage.volume_users import UNFINISHED_RESTORE, WAIT_SE
 from mesosctl.shared.marathon_model.answers.residents import Resident
 
 HOLD = UNFINISHED_RESTORE
-"""The reason of the holds."""
+"""The reason under which Marathon records the holds."""
 NOTICE_SECONDS = 120.0
 """How long the master may take to notice that a host is lost."""
 
 
 @dataclass(frozen=True, slots=True)
 class Assignment:
+    """An instance in the backup, and the present instance that gets its data."""
+
     saved: SavedInstance
     target: Resident | None
-    """None: the app gets another instance, which is suspended."""
+    """None if a new, suspended instance will be added to the app for this data."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,11 +57,13 @@ class Replacement:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RefillPlan:
+    """Which volumes of one app get which data."""
+
     app: str
     assignments: Sequence[Assignment]
-    """In the order in which new instances are added."""
+    """One for each instance in the backup, in the order in which new instances are added."""
     names: Mapping[str, str]
-    """The app's name for each volume, by the backup's."""
+    """Maps the name of each volume in the backup to its name in the app's definition."""
     replacements: Sequence[Replacement]
     untouched: Sequence[StoredVolume]
     """The app's volumes for which the backup has no data."""
@@ -69,11 +78,16 @@ class RefillPlan:
 
     @property
     def added(self) -> int:
+        """The number of instances that will be added."""
         return len(self.assignments) - len(self.targets)
 
     @property
     def needs_renaming(self) -> bool:
-        """Whether data may go to an instance with another host name. An app's only instance gets the number 0."""
+        """Whether data may go to an instance whose host name differs from the one in the backup.
+
+        If an app has only one instance, its host name ends in `-0`. So a single saved instance with that number needs
+        no renaming.
+        """
         named = (item for item in self.assignments if item.saved.hostname)
         moving = [item.saved for item in named if not (item.target and item.target.id == item.saved.id)]
         return any(len(self.assignments) > 1 or not saved.hostname.endswith("-0") for saved in moving)
@@ -82,12 +96,15 @@ class RefillPlan:
 def plan(
     app: SavedApp, definition: Spec, users: VolumeUsers, *, is_new: bool, can_start_over: bool = True
 ) -> RefillPlan:
-    """Match the saved instances with those of the app, which has this `definition`. Raises RefusedError.
+    """Match the backup's instances with the present ones of the app, and return which volume gets which data.
 
-    Before 0.7, Marathon cannot hold an instance that loses its volumes: then `can_start_over` is False.
+    `definition` is the one that the app will have, and `is_new` means that the restore creates the app.
+    `can_start_over` is False for a Marathon before 0.7, which cannot hold an instance that gives up its volumes. Raises
+    RefusedError if the volumes cannot be filled now.
     """
     if users.obstacle:
         raise RefusedError(users.obstacle.what, where=users.obstacle.where, fix=users.obstacle.fix)
+
     names = _names(app, volume_names(definition))
     on_agents = {volume.id: volume for volume in users.volumes()}
     residents = [resident for resident in users.residents if resident.app == app.id]
@@ -97,6 +114,7 @@ def plan(
     usable = [resident for resident in residents if resident not in stranded]
     assignments = _for_new_app(app.instances, usable) if is_new else _for_existing_app(app.instances, usable)
 
+    # An instance whose volumes no agent reports gets new ones. An old Marathon has to replace the whole instance.
     lost = [item.target for item in assignments if item.target and users.lacks_volumes(item.target)]
     if not can_start_over:
         _require_suspended(lost, "is lost")
@@ -122,7 +140,11 @@ def plan(
 
 
 def _names(app: SavedApp, defined: Sequence[str]) -> dict[str, str]:
-    """An app that was created again may call its only volume something else."""
+    """Map each volume name in the backup to one of the `defined` names. Raises RefusedError if one is missing.
+
+    If both sides have a single volume, the names may differ, because an app that was created again may call it
+    something else.
+    """
     saved = sorted({volume.path for volume in app.volumes})
     if len(saved) == len(defined) == 1:
         return {saved[0]: defined[0]}
@@ -142,6 +164,7 @@ def _without_lost_volumes(assignment: Assignment, can_start_over: bool) -> Assig
 
 
 def _require_suspended(stranded: Sequence[Resident], state: str) -> None:
+    """Raise RefusedError unless all these instances are suspended. `state` says what is wrong with their volumes."""
     for resident in stranded:
         if not resident.suspended:
             raise RefusedError(
@@ -151,19 +174,25 @@ def _require_suspended(stranded: Sequence[Resident], state: str) -> None:
 
 
 def _for_new_app(saved: Sequence[SavedInstance], added: Sequence[Resident]) -> list[Assignment]:
-    """Marathon starts the instances that were added last, so the data of suspended ones go first.
+    """Assign the saved instances of an app that the restore creates, in reverse order.
 
-    An interrupted run has `added` some in the same order.
+    Marathon starts the instances that were added last, so the data of suspended instances must be placed first. `added`
+    has the instances that an interrupted run has already added, in that same order.
     """
     return _matched(saved[::-1], added)
 
 
 def _for_existing_app(saved: Sequence[SavedInstance], residents: Sequence[Resident]) -> list[Assignment]:
+    """Assign the saved instances to the app's present ones, and prefer those that are not suspended."""
     return _matched(saved, sorted(residents, key=lambda resident: resident.suspended))
 
 
 def _matched(saved: Sequence[SavedInstance], residents: Sequence[Resident]) -> list[Assignment]:
-    """Each saved instance goes to itself, else to the one with its host name, else to the next that is left."""
+    """Return an assignment for each saved instance.
+
+    Its target is the resident with the same id, or else one with the same host name, or else the first that is still
+    free. If none is left, it has no target.
+    """
     rules: Sequence[Callable[[SavedInstance, Resident], bool]] = (
         lambda instance, resident: instance.id == resident.id,
         lambda instance, resident: bool(instance.hostname) and instance.hostname == resident.hostname,
@@ -182,7 +211,10 @@ def _matched(saved: Sequence[SavedInstance], residents: Sequence[Resident]) -> l
 def _replacements(
     saved: SavedInstance, target: Resident, names: Mapping[str, str], on_agents: Mapping[str, StoredVolume]
 ) -> list[Replacement]:
-    """Raises RefusedError if the instance cannot be filled now."""
+    """Pair each volume of a saved instance with the existing volume of `target` that gets its data.
+
+    The list is empty if the target has no volumes yet. Raises RefusedError if it cannot be filled now.
+    """
     if target.held_for not in ("", HOLD):
         raise RefusedError(f"{target.app} is held stopped for {target.held_for}", fix="finish that first")
     if target.move:
@@ -207,11 +239,15 @@ def _replacements(
 
 
 def _volume_ids(resident: Resident) -> dict[str, str]:
+    """Return the ids of an instance's volumes, by their names."""
     return {volume.path: volume.id for volume in resident.site.volumes} if resident.site else {}
 
 
 class Refill:
-    """Carries out a plan. With `renames`, instances get the host names of the backup. Methods raise MesosctlError."""
+    """Carries out a `RefillPlan`. Its methods raise MesosctlError.
+
+    With `renames`, the instances also get the host names that they had in the backup.
+    """
 
     def __init__(self, context: ClusterWriter, plan: RefillPlan, data: SavedData, *, renames: bool) -> None:
         self._context = context
@@ -219,11 +255,12 @@ class Refill:
         self._data = data
         self._renames = renames
         self._stopped: list[Resident] = []
-        """Those that were not held before this run, and have volumes of their own."""
+        """The instances with existing volumes that were not held until this run stopped them."""
         self._may_have_changed = False
         self._released: list[Resident] = []
 
     def run(self) -> None:
+        """Hold all instances, fill their volumes, and release them."""
         try:
             held = self._hold_all()
             for assignment in self._plan.assignments:
@@ -249,10 +286,14 @@ class Refill:
             self._context.events.say(f"{app} is running again")
 
     def _hold_all(self) -> dict[str, Resident]:
-        """Return the stopped instances by the ids of the saved ones. Nothing stops until all have their volumes."""
+        """Hold all target instances, and return them once they have stopped, by the id of the saved instance.
+
+        New volumes are created first, so that no running instance is stopped before all instances have their volumes.
+        """
         held = {}
         with self._residents() as residents:
-            for instance in self._plan.stranded:  # first, or it would count against the app's constraints
+            # Remove the stranded instances first, or they would count against the app's constraints.
+            for instance in self._plan.stranded:
                 assert instance.site
                 self._context.record_change(f"{instance.id} removed")
                 residents.give_up(instance.id, instance.site.host)
@@ -295,15 +336,20 @@ class Refill:
         residents.start_over(instance.id, host, HOLD)
 
     def _place(self, residents: Residents, instance: Resident | None, number: int) -> Resident:
-        """Get volumes for an instance, or for a new one."""
+        """Hold the instance, or add a held one if it is None, and return it once Marathon has created its volumes.
+
+        `number` is its position among the assignments, for the message.
+        """
         app, count = self._plan.app, len(self._plan.assignments)
         which = f" (instance {number} of {count})" if count > 1 else ""
         self._context.events.say(f"Creating volumes for {app}{which}")
         self._context.record_change(f"an instance of {app} held")
+
         if instance:
             residents.hold(instance.id, HOLD)
         else:
             instance = residents.add(app, HOLD, seconds=None)
+
         try:
             with self._residents(PLACING_SECONDS) as impatient:
                 return impatient.wait(instance.id, _is_stopped, "placed")
@@ -323,6 +369,7 @@ class Refill:
         residents.hold(instance.id, HOLD)
 
     def _fill(self, saved: SavedInstance, instance: Resident) -> None:
+        """Copy the data of a saved instance into the volumes of `instance`, and give it the saved host name."""
         context, data, ids = self._context, self._data, _volume_ids(instance)
         for source in saved.volumes:
             stream, name = data.volumes.index(source), self._plan.names[source.path]
@@ -337,17 +384,22 @@ class Refill:
                 residents.rename(instance.id, saved.hostname)
 
     def _host_of(self, instance: Resident) -> str:
-        """Return the inventory's name for an instance's host, or "". Asking all agents would wait for a lost one."""
+        """Return the inventory's name for an instance's host, or "" if it is unknown.
+
+        With that name only one agent has to be asked for a volume. Asking all of them would wait for a lost one.
+        """
         cluster, hostname = self._context.cluster, instance.site.host if instance.site else ""
         return next((host.name for host in cluster.hosts if hostname in hostnames(cluster, host)), "")
 
     def _noting_end(self, chunks: Iterator[bytes]) -> Iterator[bytes]:
-        """A volume stays as it is until its whole stream has been sent."""
+        """Yield the chunks, and then note that a volume may have changed. It cannot change before its stream ends."""
         yield from chunks
         self._may_have_changed = True
 
     def _resume_if_unchanged(self) -> None:
-        """A failure before the first volume has changed need not keep the app down."""
+        """After a failure, let the instances that this run has stopped start again, unless a volume may have
+        changed.
+        """
         if self._stopped and not self._may_have_changed:
             with suppress(MesosctlError):
                 self._release(self._stopped)
@@ -357,7 +409,7 @@ class Refill:
         with self._context.apis() as apis:
             for instance in instances:
                 Residents(apis.marathon).release(instance.id, HOLD)
-            # It may have been crashing on its damaged data for hours.
+            # Reset the app's launch delay. It may have been crashing on its damaged data for hours.
             if any(item.id == self._plan.app and not item.delay.overdue for item in apis.marathon.queue()):
                 with suppress(NotFound):
                     apis.marathon.reset_delay(self._plan.app)
@@ -365,7 +417,9 @@ class Refill:
 
     @contextmanager
     def _residents(self, timeout: float = WAIT_SECONDS) -> Iterator[Residents]:
-        """A new client for each step, because an idle connection may not outlast a transfer."""
+        """Yield a client for Marathon's residents. Each step gets a new one, as idle connections may drop in a
+        transfer.
+        """
         with self._context.apis() as apis:
             yield Residents(apis.marathon, timeout)
 

@@ -1,4 +1,8 @@
-"""Compares the secrets of the restored apps with the backup's, and sets those that are missing."""
+"""Compares the cluster's secrets with those in a backup, and sets the missing ones, for `mesosctl restore --app`.
+
+A secret is a value that Marathon stores for apps, encrypted, in ZooKeeper. Only the secrets that the restored apps use
+are examined, and one that exists is never overwritten.
+"""
 
 from __future__ import annotations
 
@@ -21,13 +25,15 @@ from mesosctl.shared import secret_cipher
 
 
 class SecretState(StrEnum):
+    """How a secret in the cluster compares with the one in the backup."""
+
     MISSING = "missing"
     """It will be set to the backup's value."""
     SAME = "same"
     DIFFERS = "differs"
     """It keeps its present value."""
     UNKNOWN = "unknown"
-    """It keeps its present value, and one of the two cannot be read."""
+    """It keeps its present value. That value or the backup's cannot be read."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,20 +41,25 @@ class ComparedSecret:
     name: str
     state: SecretState
     value: bytes = field(default=b"", repr=False)
-    """Of a missing one."""
+    """The backup's value, if the secret is missing."""
 
 
 class _Sealed(msgspec.Struct, frozen=True):
     """The part of Marathon's record that holds the current value."""
 
     key: str
+    """The fingerprint of the key with which `data` is encrypted."""
     data: bytes
 
 
 def compare(
     context: ClusterReader, marathon: MarathonClient, backup: Data, keys: SecretKeys, names: Collection[str]
 ) -> list[ComparedSecret]:
-    """Return the state of those secrets that the backup has. Raises RefusedError if a missing one cannot be read."""
+    """Compare each of the named secrets that the backup has with the cluster's, and return the results.
+
+    `keys` are the backup's encryption keys. Raises RefusedError if the cluster's secrets cannot be listed, or if a
+    secret is missing and its saved value cannot be decrypted.
+    """
     names = sorted(trees.secrets(backup).keys() & set(names))
     if not names:
         return []
@@ -57,7 +68,7 @@ def compare(
     except MesosctlError as error:
         raise RefusedError(f"the apps have secrets, but: {error.what}", where=error.where, fix=error.fix) from None
 
-    # A backup lacks the key if the machine that made it could not get it.
+    # Try the cluster's keys too. A backup lacks a key if the machine that made it could not get it.
     keys = (*keys, *secret_key_file.add_secret_keys(context.cluster, context.facts, store=False).secret_keys)
     present = _stored(context, backup, [name for name in names if name in existing])
     compared = []
@@ -76,9 +87,11 @@ def compare(
 
 
 def set_missing(context: ClusterWriter, marathon: MarathonClient, secrets: Sequence[ComparedSecret]) -> None:
+    """Set the secrets that were missing to their values in the backup."""
     client = SecretClient(marathon)
     missing = [secret for secret in secrets if secret.state is SecretState.MISSING]
-    existing = client.secrets() if missing else {}  # somebody may have set one while the operator was asked
+    # Look again, because somebody may have set one while the operator was being asked.
+    existing = client.secrets() if missing else {}
     for secret in missing:
         if secret.name not in existing:
             context.events.say(f"Setting the secret {secret.name}")
@@ -87,7 +100,10 @@ def set_missing(context: ClusterWriter, marathon: MarathonClient, secrets: Seque
 
 
 def _stored(context: ClusterReader, backup: Data, names: Sequence[str]) -> Data:
-    """The cluster's records of these secrets, as far as ZooKeeper gives them. No route of Marathon tells a value."""
+    """Read the cluster's records of these secrets from ZooKeeper. After an error, return those read so far.
+
+    Marathon's API cannot be used for this, because it never returns the value of a secret.
+    """
     from mesosctl.clients.zookeeper import session
 
     nodes = {}
@@ -99,6 +115,7 @@ def _stored(context: ClusterReader, backup: Data, names: Sequence[str]) -> Data:
 
 
 def _value(data: Data, name: str, keys: SecretKeys) -> bytes | None:
+    """Return the value of a secret in `data`, or None if its record is unreadable or none of the keys fits."""
     try:
         sealed = msgspec.convert(trees.record(data, trees.SECRET + name), _Sealed)
     except msgspec.ValidationError:
