@@ -97,17 +97,17 @@ def _write(root: str, files: Iterable[rendered.Rendered], gone: Iterable[str] = 
     """
     path = root
     try:
-        new = _make(root)
-        made: set[str] = set()
+        is_new_root = _make(root)
+        created_folders: set[str] = set()
         for file in files:
             path = f"{root}{file.path}"
             for folder in _above(file.path):
-                if folder not in made:
+                if folder not in created_folders:
                     _make(f"{root}{folder}")
-                    made.add(folder)
+                    created_folders.add(folder)
 
             # In an existing folder, write under a temporary name, so that a failure leaves the old file intact.
-            if new:
+            if is_new_root:
                 _create(path, file)
             else:
                 folder, _, name = path.rpartition("/")
@@ -117,7 +117,7 @@ def _write(root: str, files: Iterable[rendered.Rendered], gone: Iterable[str] = 
                 _create(temporary, file)
                 os.replace(temporary, path)
 
-        for obsolete in () if new else gone:
+        for obsolete in () if is_new_root else gone:
             path = f"{root}{obsolete}"
             with suppress(FileNotFoundError, NotADirectoryError):
                 os.unlink(path)
@@ -147,9 +147,9 @@ def _create(path: str, file: rendered.Rendered) -> None:
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     try:
         os.fchmod(descriptor, int(file.mode, 8))
-        left = memoryview(file.content.encode())
-        while left:
-            left = left[os.write(descriptor, left) :]
+        unwritten = memoryview(file.content.encode())
+        while unwritten:
+            unwritten = unwritten[os.write(descriptor, unwritten) :]
     except BaseException:
         os.unlink(path)
         raise

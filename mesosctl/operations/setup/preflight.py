@@ -75,11 +75,13 @@ def new_hosts_are_fit(context: ClusterReader) -> None:
         return
 
     _try_proxy_login(context)
-    results = merged(
-        result
-        for result in check_hosts(context).results
-        if all(name in new_hosts for name in result.hosts) and check_of(result) not in LEFT_TO_THE_RUN
-    )
+    relevant: list[Problem] = []
+    for problem in check_hosts(context).results:
+        concerns_only_new_hosts = all(name in new_hosts for name in problem.hosts)
+        if concerns_only_new_hosts and check_of(problem) not in LEFT_TO_THE_RUN:
+            relevant.append(problem)
+
+    results = merged(relevant)
     results.sort(key=lambda result: CHECKS.index(result.id))
     for warning in results:
         if warning.severity is Severity.WARNING and warning.id not in INSTALLED_BY_BOOTSTRAP:
@@ -104,8 +106,8 @@ def _try_proxy_login(context: ClusterReader) -> None:
         return
     with context.on(reached[0]).open_run() as run:
         trials = proxy_trial.gather(run)
-    for name, of_host in trials.items():
-        if trial := proxy_trial.refused(of_host):
+    for name, host_trials in trials.items():
+        if trial := proxy_trial.refused(host_trials):
             refusal = Problem(id="proxy-login", hosts=(name,), text=trial.message, fix=trial.fix, may_be_accepted=True)
             refuse([refusal], context.accepted)
 

@@ -173,14 +173,16 @@ def name_outdated_apps(context: ClusterWriter) -> None:
     if any(report.interrupted for report in reports):
         return
 
-    changed = {
-        name
-        for report in reports
-        for name, host in report.hosts.items()
-        for stage in host.stages
-        for result in stage.results
-        if result.status is Status.CHANGED and result.resource in agent.RESOURCE_IDS and not host.failure
-    }
+    changed: set[str] = set()
+    for report in reports:
+        for name, host in report.hosts.items():
+            results = (result for stage in host.stages for result in stage.results)
+            has_new_settings = any(
+                result.status is Status.CHANGED and result.resource in agent.RESOURCE_IDS for result in results
+            )
+            if has_new_settings and not host.failure:
+                changed.add(name)
+
     installed = {name for name, facts in context.facts.items() if agent.SERVICE in facts.enabled}
     agents = [context.cluster.host(name) for name in sorted(changed & installed)]
     if not agents:
@@ -206,10 +208,12 @@ def explain_failures(context: ClusterReader, report: Report) -> None:
     failures = {
         name: failure for name, failure in report.failures.items() if failure.cause in proxy_trial.DOWNLOAD_FAILURES
     }
-    if not (failures and proxy.configured and proxy.tools.packages) or report.interrupted:
+    packages_use_proxy = proxy.configured and proxy.tools.packages
+    if not failures or not packages_use_proxy or report.interrupted:
         return
+
     with context.on(context.cluster.host(next(iter(failures)))).open_run() as run:
-        trials = [trial for of_host in proxy_trial.gather(run).values() for trial in of_host]
+        trials = [trial for host_trials in proxy_trial.gather(run).values() for trial in host_trials]
     if trial := proxy_trial.refused(trials):
         for name, failure in failures.items():
             report.hosts[name].failure = replace(failure, message=f"{trial.message}\n{failure.message}", fix=trial.fix)

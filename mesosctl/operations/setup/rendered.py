@@ -36,15 +36,15 @@ def all_files(cluster: Cluster, facts: Facts) -> dict[str, list[Rendered]]:
 
     Files that depend only on a host's roles are rendered once for all hosts with the same roles.
     """
-    made: dict[tuple[str, frozenset[Role]], list[Rendered]] = {}
+    cache: dict[tuple[str, frozenset[Role]], list[Rendered]] = {}
 
     def of(name: str, host: Host) -> list[Rendered]:
         if name in OWN:
             return of_component(name, cluster, host, facts)
         key = (name, host.roles)
-        if key not in made:
-            made[key] = of_component(name, cluster, host, facts)
-        return made[key]
+        if key not in cache:
+            cache[key] = of_component(name, cluster, host, facts)
+        return cache[key]
 
     return {host.name: [file for name in COMPONENT_NAMES for file in of(name, host)] for host in cluster.hosts}
 

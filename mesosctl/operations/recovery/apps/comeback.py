@@ -152,14 +152,16 @@ def judge(
         return Verdict()
     plan = _release([*groups, *(comeback.final for comeback in comebacks)], WaitOptions()).plan(connection)
 
-    solved = {
+    fields_with_coming_secret = {
         (comeback.id, field)
         for comeback in comebacks
         for field, name in secret_sources(comeback.definition).items()
         if name in coming_secrets
     }
 
-    refusals = tuple(finding for finding in plan.verdict.refusals if (finding.id, finding.field) not in solved)
+    refusals = tuple(
+        finding for finding in plan.verdict.refusals if (finding.id, finding.field) not in fields_with_coming_secret
+    )
     if error := admission.refusal(Verdict(refusals=refusals), command="restore"):
         is_locked = all(finding.code == Code.LOCKED for finding in refusals)
         raise RefusedError(error.what, fix="run this again once it has ended" if is_locked else _OWN_DEFINITION)

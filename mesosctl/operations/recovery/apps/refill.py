@@ -126,8 +126,8 @@ def plan(
         if assignment.target:
             replacements += _replacements(assignment.saved, assignment.target, names, on_agents)
 
-    own = {id for resident in usable if resident not in lost for id in _volume_ids(resident).values()}
-    untouched = own - {replacement.volume.id for replacement in replacements}
+    own_volume_ids = {id for resident in usable if resident not in lost for id in _volume_ids(resident).values()}
+    untouched = own_volume_ids - {replacement.volume.id for replacement in replacements}
     return RefillPlan(
         app=app.id,
         assignments=assignments,
@@ -341,8 +341,8 @@ class Refill:
         `number` is its position among the assignments, for the message.
         """
         app, count = self._plan.app, len(self._plan.assignments)
-        which = f" (instance {number} of {count})" if count > 1 else ""
-        self._context.events.say(f"Creating volumes for {app}{which}")
+        position = f" (instance {number} of {count})" if count > 1 else ""
+        self._context.events.say(f"Creating volumes for {app}{position}")
         self._context.record_change(f"an instance of {app} held")
 
         if instance:
