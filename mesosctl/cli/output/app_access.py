@@ -1,4 +1,8 @@
-"""Shows how to reach an app, and the last output of an instance that has failed."""
+"""Formats how a Marathon app can be reached, the warnings about that, and the last output of a failed instance.
+
+The `mesosctl app` commands print these lines. A URL is "served" if the ingress, the cluster's HAProxy, routes it to the
+app.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +14,10 @@ from mesosctl.shared.marathon_model.answers.serving import AppUrl
 
 
 def access_lines(access: AppAccess) -> Iterator[str]:
-    """A URL that is not served is not among them, only among the warnings."""
+    """Yield a line for each way to reach the app: its URLs, a curl command to try, its DNS name and its VIPs.
+
+    URLs that are known not to be served are left out. `format_access_warnings` reports those.
+    """
     for url in access.served:
         yield f"URL: {_reachable_by(url)}"
     for url in access.unconfirmed:
@@ -24,6 +31,7 @@ def access_lines(access: AppAccess) -> Iterator[str]:
 
 
 def warning_lines(access: AppAccess) -> list[str]:
+    """Return the warnings about URLs that are not served or not confirmed, and Marathon's own, without duplicates."""
     unknown = (url for url in access.unconfirmed if url.required)
     texts = [
         *(
@@ -37,7 +45,10 @@ def warning_lines(access: AppAccess) -> list[str]:
 
 
 def excerpt_lines(excerpt: LogExcerpt) -> Iterator[tuple[str, list[str]]]:
-    """A heading and the quoted lines, for each file."""
+    """Yield a heading and the quoted last lines for each of a task's log files.
+
+    If the output could not be read, the first item is a heading with the error, and no lines.
+    """
     if error := excerpt.error:
         yield ": ".join(filter(None, ("its output cannot be read", error.where, error.what))), []
     for end in excerpt.files:

@@ -1,4 +1,8 @@
-"""Progress of a deployment: a live table on a terminal, plain lines elsewhere."""
+"""Shows the progress of a Marathon deployment while a command such as `mesosctl app apply` waits for it.
+
+The command polls Marathon, and passes each result to `ProgressDisplay` as a `Snapshot` of the apps. On a terminal,
+`AppBoard` draws that as a live table. Elsewhere, `AppLines` prints a line whenever something has changed.
+"""
 
 from __future__ import annotations
 
@@ -23,17 +27,18 @@ if TYPE_CHECKING:
     from mesosctl.clients.state import AppState
 
 BAR = 20
-"""Characters of the bar of an app."""
+"""The width of an app's progress bar, in characters."""
 
 
 class ProgressDisplay:
-    """Shows one deployment, from its creation until `close`."""
+    """Shows the progress of one deployment, from when it is created until `close` is called."""
 
     def __init__(self, title: str, ids: Collection[str], *, quiet: bool) -> None:
         self._excerpts: dict[str, LogExcerpt] = {}
-        """Those that are printed only if the deployment fails."""
+        """The last output of crashed instances, by app id. It stays on the screen only if the deployment fails."""
         self._live: Live | None = None
         self._display: AppBoard | AppLines | None = None
+
         if quiet:
             return
         if lively(screen.stream):
@@ -54,12 +59,17 @@ class ProgressDisplay:
             self._display.show(snapshot)
 
     def explain(self, id: str, excerpt: LogExcerpt) -> None:
+        """Show the last output of an app's crashed instance.
+
+        With plain lines, it is printed immediately. Otherwise it is kept for the live table and for `close`.
+        """
         if isinstance(self._display, AppLines):
             show_excerpt(id, excerpt)
         else:
             self._excerpts[id] = excerpt
 
     def close(self, *, succeeded: bool) -> None:
+        """Erase the live table. If the deployment has failed, print the kept output of its crashed instances."""
         if self._live:
             self._live.stop()  # which erases the table
         for id, excerpt in () if succeeded else self._excerpts.items():
@@ -67,20 +77,25 @@ class ProgressDisplay:
 
 
 def show_excerpt(id: str, excerpt: LogExcerpt) -> None:
+    """Print the last output of an app's failed instance to standard error."""
     for heading, lines in excerpt_lines(excerpt):
         echo("\n  ".join([f"{id}: {heading}", *lines]), escape=True, err=True)
 
 
 class AppLines:
-    """A line for each thing that has changed."""
+    """The display for output that is not a terminal: it prints a line for each thing that has changed."""
 
     def __init__(self) -> None:
         self._said: dict[str, str] = {}
 
     def show(self, snapshot: Snapshot) -> None:
+        """Print what is new in this snapshot: each app's state, what it waits for, its crashes, and outages of
+        Marathon.
+        """
         for id, app in snapshot.apps.items():
             failure = snapshot.failure(app)
-            if not (failure and app.crash_loop):  # instances come and go
+            # In a crash loop, the number of instances keeps changing, and a line for each change would be noise.
+            if not (failure and app.crash_loop):
                 self._say(id, f"{id}: {app.summary}")
             if delay := _delay(snapshot, app):
                 self._say(f"{id} waits", f"{id}: {delay}", key=re.sub(r"\d+", "", delay))
@@ -89,7 +104,10 @@ class AppLines:
         self._say("", f"Marathon is not responding: {snapshot.outage}" if snapshot.outage else "")
 
     def _say(self, about: str, line: str, key: str = "") -> None:
-        """`key` stands for a line in which times and counts keep changing."""
+        """Print the line, unless it is empty or the same as the last one for this topic.
+
+        If `key` is given, it is compared in place of the line. That is for lines whose times and counts keep changing.
+        """
         if self._said.get(about, "") != (key or line):
             self._said[about] = key or line
             if line:
@@ -97,18 +115,19 @@ class AppLines:
 
 
 def _delay(snapshot: Snapshot, app: AppState) -> str:
-    """What the app waits for, unless that is a crash or only takes a moment."""
+    """Return what the app is waiting for, or "". Crashes and waits that take only a moment are not reported here."""
     if obstacle := snapshot.obstacle(app):
         return obstacle if app.status == "unhealthy" else f"an instance is waiting: {obstacle}"
     if app.waits_for == WaitsFor.OTHER_APPS:
-        return "" if app.ready else app.progress  # one that has had its turn does not depend on the later ones
+        # An app that is ready has had its turn in the deployment, and does not wait for the later ones.
+        return "" if app.ready else app.progress
     if app.ready and (unserved := app.required_urls(UrlState.NOT_SERVED)):
         return f"{unserved[0].url or 'a port'} is not served: {unserved[0].message}"
     return app.progress if app.waits_for in (WaitsFor.HEALTH_CHECK, WaitsFor.READINESS_CHECK) else ""
 
 
 class AppBoard:
-    """A row for each app, followed by what delays it."""
+    """The display for a terminal: a table with a row for each app, followed by notes on delays and crashes."""
 
     def __init__(self, title: str, ids: Collection[str], excerpts: Mapping[str, LogExcerpt]) -> None:
         self._title = title
@@ -121,6 +140,7 @@ class AppBoard:
         self._snapshot = snapshot
 
     def draw(self) -> RenderableType:
+        """Render the latest snapshot. Rich calls this several times a second, from a thread of its own."""
         from rich.console import Group
         from rich.table import Table
         from rich.text import Text
@@ -133,6 +153,7 @@ class AppBoard:
         if snapshot.steps:
             head.append(f"   step {snapshot.step} of {snapshot.steps}", style="bright_black")
             head.append(f"   {', '.join(snapshot.actions)}", style="bright_black")
+
         table = Table(box=None, padding=(0, 2, 0, 0), show_header=False)
         notes = []
         for id in self._ids:
@@ -147,17 +168,23 @@ class AppBoard:
                 notes.append((f"{id}: {crashes}", "red"))
             for heading, lines in excerpt_lines(self._excerpts.get(id, LogExcerpt())):
                 notes += [(f"  {line}", "") for line in (heading, *lines)]
+
         if snapshot.outage:
             notes.append((f"Marathon is not responding: {snapshot.outage}", "yellow"))
         return Group(head, table, *(Text(printable(note), style=style) for note, style in notes), Text())
 
 
 def _bar(app: AppState) -> RenderableType:
-    """A bar: healthy instances green, running ones cyan, staged ones yellow, missing ones as dots."""
+    """Return a bar that shows an app's instances by state.
+
+    Healthy instances are green, as are running ones if the app has no health checks. Other running instances are cyan,
+    unhealthy ones red, staged ones yellow, and outdated ones grey. Missing instances are dots.
+    """
     from rich.text import Text
 
     total = max(app.wanted, len(app.instances), 1)
     good = app.healthy if app.checked else app.running
+
     text = Text()
     drawn = 0
     upto = 0

@@ -1,4 +1,9 @@
-"""The view that all operations on apps share: the verdict, the progress, the result, and the document."""
+"""`AppsView`, the base class that prints the plan, progress and result of every command that changes Marathon apps.
+
+A view (see `cli/view.py`) turns an operation into text for people, and into a "document" for `--output json` or `yaml`.
+The plan includes Marathon's "verdict" on the change: its refusals, its warnings and its consequences. While the
+operation runs, it sends events, such as the progress of a deployment, which the view prints and records.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +36,11 @@ from mesosctl.operations.apps.plans import AnyPlan, DestructionLosses, SpecChang
 
 
 class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
-    """A command's view says what its plan does to each app, and adds its own fields to the document."""
+    """The base of the views of commands that change apps.
+
+    A subclass describes what its plan does to each app in `show_change`. It adds to the document in
+    `build_command_fields` and `build_app_fields`.
+    """
 
     def __init__(self, *, quiet: bool) -> None:
         super().__init__()
@@ -39,19 +48,23 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
         self._progress: ProgressDisplay | None = None
 
     def show_changes(self, plan: AnyPlan, *, dry_run: bool) -> None:
-        """Unless the command is quiet."""
+        """Print each planned change, followed by its consequences. `show_plan` skips this if the command is quiet."""
         for change in plan.changes:
             if self.show_change(plan, change, dry_run=dry_run):
                 show_consequences(plan.verdict, change.id, dry_run=dry_run)
 
     def show_change(self, plan: AnyPlan, change: SpecChange, *, dry_run: bool) -> bool:
-        """Returns whether it has printed a line, below which the consequences belong."""
+        """Print what will happen to one app. Return whether anything was printed; only then do the consequences
+        follow.
+        """
         return False
 
     def own_fields(self, plan: AnyPlan) -> Fields:
+        """Return the top-level fields that this command adds to the document."""
         return {}
 
     def own_app_fields(self, plan: AnyPlan, change: SpecChange) -> Fields:
+        """Return the fields that this command adds to one app's entry in the document."""
         return {}
 
     def show_unless_quiet(self, line: str, colour: str | None = None) -> None:
@@ -59,17 +72,22 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
             echo(line, escape=True, colour=colour)
 
     def show_plan(self, plan: AnyPlan, *, dry_run: bool) -> None:
-        if plan.verdict.refusals:  # nothing would happen, and the error says why
+        """Print the planned changes, what they will destroy, and the warnings."""
+        # Marathon refuses the change, so nothing will happen. The command's error message says why.
+        if plan.verdict.refusals:
             return
+
         if dry_run or plan.question or not self.quiet:
             self.show_changes(plan, dry_run=dry_run)
         if plan.losses:
             _show_losses(plan.losses)
+
         show_warnings(plan.verdict, plan.accepted)
         for text in (*plan.warnings, *(_replacement(running, dry_run=dry_run) for running in plan.replaced)):
             echo(f"warning: {text}", escape=True, colour="yellow", err=True)
 
     def show_event(self, event: AppEvent) -> None:
+        """Print an event of the running operation, or pass it to the progress display while a deployment is watched."""
         match event:
             case LeftRunning():
                 self.show_unless_quiet(event.title)
@@ -99,29 +117,41 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
             self._progress = None
 
     def document(self, plan: AnyPlan | None, outcome: AppsOutcome | None) -> Fields:
-        """Values of definitions stay out: they may be secrets."""
+        """Return the JSON or YAML document: an entry for each app, from the plan and the events so far.
+
+        It lists which fields of a definition change, but not their values, since those may be secrets.
+        """
         if plan is None:
             return {"apps": []}
+
         apps: dict[str, Fields] = {
             change.id: {"id": change.id, "change": change.kind, "fields": list(change.fields), "deployment": None}
             | self.own_app_fields(plan, change)
             for change in plan.changes
         }
+
         document: Fields = {"apps": list(apps.values()), **self.own_fields(plan), **verdict_document(plan.verdict)}
         document["replaced_deployments"] = [running.id for running in plan.replaced]
         if plan.losses and plan.losses.holdings is not None:
             document |= holdings_document(plan.losses.holdings)
+
         for event in self.events:
             _record(event, document, apps)
         return document
 
     def _show_report(self, report: AppReport) -> None:
+        """Print an app's final state, its addresses and its warnings.
+
+        A quiet command prints only the warnings, and only if something is wrong with the app.
+        """
         warnings = [*(f"warning: {doubt}" for doubt in report.doubts), *warning_lines(report.access)]
         is_fine = report.works and not report.access.warns_of_loss
+
         if self.quiet:
             for warning in () if is_fine else warnings:
                 echo(f"{report.id}: {warning}", escape=True, err=True)
             return
+
         summary = f"{report.id} is {report.reached}" + (f": {report.state.summary}" if report.state else "")
         echo(f"✔ {summary}" if is_fine else f"! {summary}", escape=True, colour="green" if is_fine else "yellow")
         for line in (*report.addresses, *access_lines(report.access)):
@@ -131,10 +161,13 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
 
 
 def will(dry_run: bool) -> str:
+    """Return the word "will", or "would" in a dry run, for use in a sentence of the plan."""
     return "would" if dry_run else "will"
 
 
 def _show_losses(losses: DestructionLosses) -> None:
+    """Print the tasks and persistent volumes that are lost when apps are destroyed."""
+    # Without an inventory, the agents could not be asked what they have.
     if losses.holdings is None:
         for id in losses.with_volumes:
             echo(
@@ -142,6 +175,7 @@ def _show_losses(losses: DestructionLosses) -> None:
                 escape=True,
             )
         return
+
     tasks = (task for agent in losses.holdings for task in agent.tasks)
     for line in (*task_lines(tasks), *release_lines(losses.holdings)):
         echo(line)
@@ -153,6 +187,7 @@ def _replacement(running: RunningDeployment, *, dry_run: bool) -> str:
 
 
 def _record(event: AppEvent, document: Fields, apps: Mapping[str, Fields]) -> None:
+    """Update the document with what an event reports. `apps` has the document's entry for each app, by id."""
     match event:
         case DeploymentSent():
             for id in event.ids:

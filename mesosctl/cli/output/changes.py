@@ -1,4 +1,9 @@
-"""The changes of a run, with their diffs: stage by stage, what is the same on several hosts once."""
+"""Formats the changes that a run has made on the hosts, or that a dry run would make.
+
+A run, such as `mesosctl bootstrap`, goes through stages, and its `Report` has a result for each file, package or
+service on each host. This module lists the changes stage by stage, and shows a change that is the same on several hosts
+only once. `format_changes` lists all of them, with diffs on request. `format_overview` shortens a large plan.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +28,7 @@ COLOURS = {
 }
 DIFF_COLOURS = {"+": "green", "-": "red", "@": "cyan"}
 LISTED = 12
-"""A plan with more additions than this counts them."""
+"""If a plan has more additions than this, the overview counts them instead of listing them."""
 
 
 @dataclass(slots=True)
@@ -35,7 +40,10 @@ class ChangeOnHosts:
 
 
 def lines(report: Report, titles: Mapping[str, str], *, diffs: bool) -> Iterator[str]:
-    """The changes of a report as lines of text. `titles` has the title of each stage by name, in the stages' order."""
+    """Yield the lines that list a report's changes under a heading for each stage.
+
+    `titles` has the title of each stage by its name, in the order of the stages.
+    """
     for stage, changes in _in_order(grouped(report, diffs=diffs), titles).items():
         yield ""
         yield heading(stage, titles)
@@ -46,11 +54,16 @@ def lines(report: Report, titles: Mapping[str, str], *, diffs: bool) -> Iterator
 
 
 def overview(report: Report, titles: Mapping[str, str]) -> Iterator[str]:
-    """A plan for one screen. Many additions are counted; whatever may replace something is always named."""
+    """Yield the lines of a plan that is meant to fit on one screen.
+
+    If there are many additions, such as new files, they are only counted. A change that may replace something is always
+    listed.
+    """
     by_stage = _in_order(grouped(report, diffs=False), titles)
     if sum(bool(added_kind(change.result)) for changes in by_stage.values() for change in changes) <= LISTED:
         yield from lines(report, titles, diffs=False)
         return
+
     yield ""
     yield "Plan (-v lists every file, --diff its content):"
     margin = max(map(len, by_stage)) + 1
@@ -66,24 +79,34 @@ def heading(stage: str, titles: Mapping[str, str]) -> str:
 
 
 def _in_order(by_stage: Mapping[str, list[ChangeOnHosts]], titles: Mapping[str, str]) -> dict[str, list[ChangeOnHosts]]:
-    """The stages in the order of `titles`. One that the run has added, such as a server joining, keeps its place."""
+    """Return the stages in the order of `titles`.
+
+    A stage without a title keeps its position. The run has added such a stage itself, as when a server joins.
+    """
     known = (stage for stage in titles if stage in by_stage)
     stages = [next(known) if stage in titles else stage for stage in by_stage]
     return {stage: by_stage[stage] for stage in stages}
 
 
 def _rows(changes: Sequence[ChangeOnHosts], total: int) -> Iterator[str]:
-    """A stage in brief: its additions, its new packages, each other change, and the steps without a verb."""
+    """Yield the rows that summarize one stage. `total` is the number of hosts in the run.
+
+    There is one row that counts the additions, one for new packages, and one for each other change. A last row lists
+    the commands that have no description of their effect.
+    """
     if additions := [change for change in changes if added_kind(change.result) not in ("", "package")]:
         counts = Counter(added_kind(change.result) for change in additions)
         hosts = list(dict.fromkeys(host for change in additions for host in change.hosts))
         yield f"add {', '.join(_counted(kind, count) for kind, count in counts.items())} {_place(hosts, total)}"
+
     installs = [change.result.effects[0] for change in changes if added_kind(change.result) == "package"]
     if packages := dict.fromkeys(name for effect in installs for name in effect.target.split()):
         yield f"install {', '.join(packages)}"
+
     for change in changes:
         if change.result.message and not added_kind(change.result):
             yield _headline(phrase(change.result), change.hosts, total)
+
     if steps := [change.result.resource for change in changes if not change.result.message]:
         yield f"apply: {'; '.join(steps)}"
 
@@ -93,8 +116,10 @@ def _counted(kind: str, count: int) -> str:
 
 
 def grouped(report: Report, *, diffs: bool) -> dict[str, list[ChangeOnHosts]]:
-    """The changes by stage, in the order in which they were made. Without `diffs`, those that differ only there are
-    one."""
+    """Return the changes of each stage in the order in which they were made, each with the hosts that share it.
+
+    Without `diffs`, changes that differ only in their diffs count as the same.
+    """
     stages: dict[str, dict[Result, ChangeOnHosts]] = {}
     for name, host in report.hosts.items():
         for stage in host.stages:

@@ -1,4 +1,4 @@
-"""Shows how two definitions differ."""
+"""Prints the difference between two definitions of an app or a job, as a coloured unified diff."""
 
 from __future__ import annotations
 
@@ -10,6 +10,6 @@ _COLOURS = {"+": "green", "-": "red", "@": "cyan"}
 
 
 def show_diff(lines: Iterable[str]) -> None:
-    """Print a unified diff."""
+    """Print the lines of a unified diff, coloured by their first character."""
     for line in lines:
         echo(line, escape=True, colour=_COLOURS.get(line[:1]))

@@ -1,7 +1,8 @@
-"""Progress of a run: a live table on a terminal, plain lines elsewhere.
+"""Chooses how to show the progress of a run on the hosts: as a live table on a terminal, or as plain lines.
 
-`watch` chooses. A listener is called from the worker threads for every event, so it only remembers (live) or prints a
-line (`run_log`); the live table is drawn a few times a second by a thread of its own (`live`).
+`watch` provides a listener, which the worker threads call for every event of the run. It must therefore be quick. The
+listeners in `run_log` only print a line. The one in `live` only stores the event, and a separate thread draws the table
+a few times a second.
 """
 
 from __future__ import annotations
@@ -23,10 +24,10 @@ from mesosctl.tasks import Stage
 def watch(
     title: str, hosts: Sequence[str], stages: Sequence[Stage], options: RunOptions, *, quiet: bool
 ) -> Iterator[ReportListener]:
-    """A listener that shows a run over these hosts and stages.
+    """Provide a listener that shows the progress of a run over these hosts and stages while the body runs.
 
-    With `quiet`, or with JSON output, standard output is left to the result: progress goes to standard error, and
-    only if that is a terminal.
+    With `quiet`, or with JSON or YAML output, standard output is reserved for the result. Progress then goes to
+    standard error, and only if that is a terminal.
     """
     aside = quiet or bool(screen.hidden_by)
     stream = sys.stderr if aside else screen.stream
@@ -46,6 +47,8 @@ def watch(
 
 
 def lively(stream: TextIO) -> bool:
-    """Whether a live table can be drawn: on a terminal, unless plain text was requested."""
+    """Return whether a live table can be drawn: the stream is a terminal, and the environment does not ask for plain
+    text.
+    """
     plain = os.environ.get("NO_COLOR") or os.environ.get("CI") or os.environ.get("TERM") == "dumb"
     return stream.isatty() and not plain

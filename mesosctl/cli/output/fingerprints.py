@@ -1,4 +1,8 @@
-"""Shows the host keys that servers present, and asks whether they are the right ones."""
+"""Shows the SSH host keys that servers present, and asks the operator whether to trust them.
+
+Both work on a `TrustPlan`, which has a decision for each server. A key that has changed, or that is not the expected
+one, also gets a prominent warning.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +20,16 @@ from mesosctl.support.text import host_ranges
 from mesosctl.transport.host_key_scan import HostKeyScan
 
 ON_THE_HOST = "ssh-keygen -l -f /etc/ssh/ssh_host_{algorithm}_key.pub"
+"""The command with which an operator can read the true fingerprint on a host's console."""
 
 
 def show(plan: TrustPlan) -> None:
+    """Print a table of the servers' keys, followed by any problems and warnings."""
     rows = [("HOST", "ADDRESS", "TYPE", "FINGERPRINT", "STATE"), *map(_row, plan.decisions)]
     if sum(max(map(len, column)) + len(GAP) for column in zip(*rows, strict=True)) > width():
         rows = [(host, state, fingerprint) for host, _, _, fingerprint, state in rows]
     table(rows)
+
     for decision in plan.decisions:
         if decision.server.problem:
             echo(f"\n{decision.server.problem}", wrap=True)
@@ -31,7 +38,9 @@ def show(plan: TrustPlan) -> None:
 
 
 def confirm(plan: TrustPlan) -> None:
-    """Ask one question for all keys. Raises RefusedError if the answer is no."""
+    """Ask the operator once whether all unconfirmed fingerprints are correct. Raise RefusedError if the answer is
+    no.
+    """
     questions.require_operator("compare them, then use --yes")
     keys = [decision.server.key for decision in plan.unconfirmed if decision.server.key]
     commands = dict.fromkeys(ON_THE_HOST.format(algorithm=_algorithm(key.type)) for key in keys)
@@ -41,7 +50,7 @@ def confirm(plan: TrustPlan) -> None:
 
 
 def _algorithm(key_type: str) -> str:
-    """As in the name of sshd's key file: `ecdsa` for ecdsa-sha2-nistp256."""
+    """Return the algorithm as it appears in the name of sshd's key file, such as `ecdsa` for ecdsa-sha2-nistp256."""
     return key_type.removeprefix("ssh-").partition("-")[0]
 
 
@@ -52,7 +61,7 @@ def _row(decision: KeyDecision) -> tuple[str, ...]:
 
 
 def _alarms(plan: TrustPlan) -> Iterator[str]:
-    """One paragraph for all hosts with the same verdict."""
+    """Yield a warning for each unexpected key, one for all replaced keys, and one for all other changed keys."""
     for server in plan.servers_with(KeyVerdict.UNEXPECTED):
         yield (
             f"THE KEY OF {server.host} IS NOT THE EXPECTED ONE. Another machine may be answering in its place. "
@@ -65,6 +74,7 @@ def _alarms(plan: TrustPlan) -> Iterator[str]:
 
 
 def _change_of(servers: Sequence[HostKeyScan], fate: str) -> str:
+    """Return the warning that these servers' keys have changed. `fate` completes the sentence "The new key is …"."""
     if len(servers) > 1:
         names = ", ".join(host_ranges([server.host for server in servers]))
         return (
@@ -79,6 +89,7 @@ def _change_of(servers: Sequence[HostKeyScan], fate: str) -> str:
 
 
 def _how_to_trust(servers: Sequence[HostKeyScan]) -> Iterator[str]:
+    """Yield instructions for trusting the new keys. A key that is pinned in the inventory must be corrected there."""
     condition = "If the fingerprints are right" if len(servers) > 1 else "If the fingerprint is right"
     if stored := [server.host for server in servers if not server.pinned]:
         yield f"{condition}, run: {replace_command(stored)}"

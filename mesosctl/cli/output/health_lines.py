@@ -1,4 +1,4 @@
-"""The lines about apps and certificates that `status` and `doctor` share."""
+"""Formats the lines about troubled apps and expiring certificates, which both `mesosctl status` and `doctor` print."""
 
 from __future__ import annotations
 
@@ -13,14 +13,16 @@ from mesosctl.shared.marathon_model.answers.diagnosis import TROUBLED
 from mesosctl.support.text import host_list
 
 MOST_APPS = 20
+"""How many troubled apps are listed at most."""
 
 
 def app_lines(status: ClusterStatus) -> Iterator[str]:
-    """The apps and pods in trouble, the failing ones first."""
+    """Yield a line that counts the apps and pods in trouble, and then a line for each, the failing ones first."""
     apps = sorted(status.troubled, key=lambda app: (TROUBLED.index(app.status), app.id))
     if apps:
         counts = {word: sum(app.status == word for app in apps) for word in TROUBLED}
         yield f"Apps: {', '.join(f'{count} {word}' for word, count in counts.items() if count)}"
+
     for app in apps[:MOST_APPS]:
         word = click.style(app.status, fg="yellow" if app.status == "waiting" else "red")
         name = f"{app.id} (pod)" if app.kind == "pod" else app.id
@@ -31,6 +33,7 @@ def app_lines(status: ClusterStatus) -> Iterator[str]:
 
 
 def certificate_lines(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
+    """Yield the warnings about certificates that have expired or will soon, each with its fix."""
     for notice in status.expiry_notices(cluster):
         message = click.style(notice.text, fg="red" if notice.severity is Severity.ERROR else "yellow")
         yield f"Certificates on {host_list(notice.hosts, 40)}: {message}"

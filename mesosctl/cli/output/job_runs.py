@@ -1,4 +1,8 @@
-"""How jobs and their runs are shown."""
+"""Prints the output of `mesosctl job run`, `job logs`, `job list` and `job history`.
+
+A job is a command that Marathon runs once or on a schedule, and each execution of it is a "run". The functions that end
+in `_document` build the data for `--output json` or `yaml`.
+"""
 
 from __future__ import annotations
 
@@ -26,14 +30,17 @@ _STATES: Mapping[str, str] = {
     RunState.FAILED: "failed",
     RunState.MISSED: "missed",
 }
+"""The word that is shown for each state of a run."""
 
 
 class RunJobView(MarathonView[JobRunPlan, RunEvent, RunStatus]):
+    """The view of `job run`. It prints mesosctl's own remarks to standard error, apart from the job's output."""
+
     def __init__(self, *, quiet: bool) -> None:
         super().__init__()
         self._quiet = quiet
         self.failed: RunStatus | None = None
-        """The run, once it has failed."""
+        """The run if it has failed, so that the command can exit with its exit code."""
 
     def show_plan(self, plan: JobRunPlan, *, dry_run: bool) -> None:
         if dry_run:
@@ -61,17 +68,21 @@ class RunJobView(MarathonView[JobRunPlan, RunEvent, RunStatus]):
 
 
 def show_remark(job: str, text: str) -> None:
+    """Print a message of mesosctl about a job to standard error."""
     echo(f"{job}: {text}", escape=True, err=True)
 
 
 def write_output(stream: str, text: str) -> None:
+    """Copy a piece of a job's output to the matching stream of this process. `stream` is `stdout` or `stderr`."""
     echo(text, nl=False, err=stream == "stderr")
 
 
 def show_jobs(jobs: Sequence[JobStatus]) -> None:
+    """Print the table of `job list`, followed by a note for each job that is in trouble."""
     if not jobs:
         echo("no jobs")
         return
+
     _table([("ID", "SCHEDULE", "NEXT RUN", "ACTIVE", "LAST RESULT", "LAST SUCCESS"), *map(_job_row, jobs)])
     if notes := [f"{job.id}: {note}" for job in jobs if (note := trouble(job))]:
         for line in ("", *notes):
@@ -79,15 +90,17 @@ def show_jobs(jobs: Sequence[JobStatus]) -> None:
 
 
 def jobs_document(jobs: Sequence[JobStatus]) -> object:
-    """Unlike in the API, `activeRuns` is there even if it is empty."""
+    """Return the jobs as Marathon's API has them, except that `activeRuns` is present even if it is empty."""
     return {"jobs": [_json(job) | {"activeRuns": _json(job.active_runs)} for job in jobs]}
 
 
 def show_history(job: JobStatus) -> None:
+    """Print the table of a job's runs, and how many have succeeded, failed and been missed in total."""
     runs, history = runs_of(job), job.history or RunHistory()
     if not runs:
         echo(f"{job.id} has not run yet", escape=True)
         return
+
     _table([("RUN", "CREATED", "TOOK", "RESULT", "MESSAGE"), *map(_run_row, runs)])
     echo(
         f"\nin total: {history.success_count} succeeded, {history.failure_count} failed, {history.missed_count} missed",
@@ -102,7 +115,7 @@ def history_document(job: JobStatus) -> object:
 
 
 def local_time(text: str | None) -> str:
-    """In this machine's time zone."""
+    """Format an ISO timestamp in this machine's time zone. Return "-" if there is none."""
     return f"{datetime.fromisoformat(text).astimezone():%Y-%m-%d %H:%M:%S %Z}" if text else "-"
 
 
@@ -111,6 +124,7 @@ def _job_row(job: JobStatus) -> tuple[str, ...]:
     if job.schedules:
         schedule = f"{job.schedules[0].cron} ({job.schedules[0].timezone})"
         upcoming = local_time(job.next_run_at) if job.next_run_at else "disabled"
+
     last = last_result(job)
     success = local_time(job.history.last_success_at if job.history else None)
     return job.id, schedule, upcoming, str(len(job.active_runs)), _result(last) if last else "-", success
@@ -140,5 +154,5 @@ def _table(rows: Sequence[tuple[str, ...]]) -> None:
 
 
 def _json(value: object) -> Any:
-    """With lists for tuples and text for enums, which YAML needs."""
+    """Convert a value to plain JSON types. Tuples become lists and enums become strings, as the YAML output needs."""
     return json.loads(msgspec.json.encode(value))

@@ -1,4 +1,9 @@
-"""How changes of jobs are shown."""
+"""The views of `mesosctl job apply` and `mesosctl job destroy`.
+
+A view (see `cli/view.py`) prints an operation's plan and its events, and builds the "document" for `--output json` or
+`yaml`. Here, a dry run's document lists the planned changes. That of a real run lists the changes that were actually
+made, even if the run has failed halfway.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +22,7 @@ _DONE = {"create": "created", "update": "updated", "none": "is unchanged"}
 
 
 class ApplyJobsView(MarathonView[JobsPlan, JobApplied, Sequence[JobChange]]):
-    """The document lists what a dry run would do, and what a real run has done before it ended."""
+    """Prints the diff of each job's definition, and then whether the job was created, updated or unchanged."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -48,7 +53,7 @@ class ApplyJobsView(MarathonView[JobsPlan, JobApplied, Sequence[JobChange]]):
 
 
 class DestroyJobsView(MarathonView[JobRemovalPlan, JobRemoval, Sequence[JobRemoval]]):
-    """The document lists what a dry run would do, and what a real run has done before it ended."""
+    """Prints each job that is destroyed, and how many of its runs are stopped."""
 
     def __init__(self) -> None:
         super().__init__()

@@ -1,4 +1,7 @@
-"""The output of `keys show`."""
+"""Prints the output of `mesosctl keys show`: the cluster's SSH keys, and where on the hosts each one is authorized.
+
+`inspection/ssh_keys.py` searches the hosts. A "place" is an authorized_keys file of one account on one host.
+"""
 
 from __future__ import annotations
 
@@ -9,10 +12,11 @@ from mesosctl.inspection.ssh_keys import KeyList, KeyPlace, ListedKey, Section
 from mesosctl.support.text import host_list, some
 
 NAMES_SHOWN = 60
-"""Characters of host names in a line."""
+"""The most characters that a list of host names may take in a line."""
 
 
 def show(listing: KeyList) -> None:
+    """Print each existing key with its fingerprint, its file, its public key and its places."""
     for key in listing.keys:
         if not key.public:
             continue
@@ -25,6 +29,7 @@ def show(listing: KeyList) -> None:
 
 
 def document(listing: KeyList) -> list[Fields]:
+    """Return the keys for the JSON or YAML output."""
     unchecked = sorted({*listing.search.failures, *listing.search.unsearched})
     return [
         {
@@ -41,7 +46,7 @@ def document(listing: KeyList) -> list[Fields]:
 
 
 def warnings(listing: KeyList, cluster: str) -> Iterator[str]:
-    """What the list lacks."""
+    """Yield a message for each reason why the list is empty or may be incomplete."""
     if not any(key.public for key in listing.keys):
         yield f"{cluster} has no keys yet; create them with: mesosctl keys push"
 
@@ -57,6 +62,7 @@ def warnings(listing: KeyList, cluster: str) -> Iterator[str]:
 
 
 def _places(places: Sequence[KeyPlace]) -> Iterator[str]:
+    """Yield a line for each account and file that has a key, with the hosts on which it does."""
     hosts_by_place: dict[tuple[str, str], list[str]] = {}
     for place in places:
         file = place.file

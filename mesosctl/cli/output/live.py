@@ -1,7 +1,8 @@
-"""The live table of hosts and stages on a terminal.
+"""Draws the progress of a run on a terminal, as a live table with a row for each host and a column for each stage.
 
-`Board` stores the engine's events, and `live` draws it. A cluster with more hosts than the terminal has lines is shown
-as counts for each stage, with the hosts that take longest.
+`Board` receives and stores the events of the run. `draw_live` shows it, and `LiveView` renders each frame. If the
+cluster has more hosts than the terminal has lines, the table instead counts the hosts in each stage, and lists those
+that have been busy longest.
 """
 
 from __future__ import annotations
@@ -22,13 +23,14 @@ from mesosctl.cli import keyboard
 from mesosctl.model.report import HostFailure, Result, Status
 
 PER_SECOND = 6
+"""How many times a second the table is redrawn."""
 FRAME = 5
-"""Lines that are not rows of hosts: title, header, blank lines, and one to spare."""
+"""How many lines of the terminal are not available for hosts: the title, the header, blank lines, and a spare one."""
 GAP = 2
 STEP_WIDTH = 26
-"""Columns that are kept free for what a host is doing."""
+"""How many columns are reserved for the step that a host is working on."""
 SLOWEST = 8
-"""Hosts named below the counts of a large cluster, at most."""
+"""How many busy hosts are listed at most below the counts of a large cluster."""
 
 
 @dataclass(slots=True)
@@ -43,15 +45,20 @@ class Cell:
 
 @dataclass(slots=True)
 class HostRow:
+    """A host's row in the table. `cells` has its state in each stage that it has begun."""
+
     cells: dict[str, Cell] = field(default_factory=dict)
     step: str = ""
-    """The current step, if it takes long."""
+    """The resource that the host is working on, if that is one that may take long."""
     step_begun: float = 0.0
     failure: HostFailure | None = None
 
 
 class Board:
-    """The state of a run so far. The engine writes it, one call at a time; the drawing thread reads it."""
+    """The state of a run so far. Its methods are those of a `ReportListener`.
+
+    The run's worker threads write it, one call at a time, while the drawing thread reads it.
+    """
 
     def __init__(self, title: str, hosts: Sequence[str], stages: Sequence[str]) -> None:
         self.title = title
@@ -60,6 +67,7 @@ class Board:
         self.rows = {host: HostRow() for host in hosts}
 
     def stage_started(self, stage: str, hosts: list[str]) -> None:
+        """Give a stage that was not announced a column, after those of the stages that have begun."""
         if stage not in self.stages:
             begun = sum(any(name in row.cells for row in self.rows.values()) for name in self.stages)
             self.stages = [*self.stages[:begun], stage, *self.stages[begun:]]
@@ -88,13 +96,16 @@ class Board:
 
 @contextmanager
 def live(board: Board, stream: TextIO) -> Iterator[None]:
-    """Draws the board on a terminal while the body runs, then clears it."""
+    """Draw the board on a terminal while the body runs, and erase it afterwards.
+
+    The table also disappears for as long as the user is asked a question.
+    """
     console = Console(file=stream)
     view = LiveView(board, console)
     shown = ExitStack()
 
     def show() -> None:
-        # A Live that is started again erases as many lines as it had before.
+        # Create a new Live each time. One that is restarted would erase as many lines as it had drawn before.
         table = Live(get_renderable=view.draw, console=console, refresh_per_second=PER_SECOND, transient=True)
         shown.enter_context(table)
 
@@ -110,7 +121,7 @@ def live(board: Board, stream: TextIO) -> Iterator[None]:
 
 
 class LiveView:
-    """Renders a board as text."""
+    """Renders the current state of a `Board` for the size of the terminal."""
 
     def __init__(self, board: Board, console: Console) -> None:
         self._board = board
@@ -120,7 +131,7 @@ class LiveView:
     def draw(self) -> RenderableType:
         rows = dict(self._board.rows)
         large = len(rows) > self._console.height - FRAME
-        # on the empty last line the terminal's echo of Ctrl-C does no harm
+        # The last line is empty, so that the terminal's echo of Ctrl-C does not disturb the table.
         return Group(self._title(rows), Text(), self._counts(rows) if large else self._hosts(rows), Text())
 
     def _title(self, rows: dict[str, HostRow]) -> Text:
@@ -134,22 +145,26 @@ class LiveView:
         return text
 
     def _hosts(self, rows: dict[str, HostRow]) -> Table:
+        """Return the table with a row for each host: its state in each stage, and its current step or failure."""
         table = _table()
         stages = self._stages_that_fit(rows)
         table.add_column("host", no_wrap=True)
         for stage in stages:
             table.add_column(stage, no_wrap=True, min_width=len(stage))
         table.add_column("", no_wrap=True, overflow="ellipsis", ratio=1)
+
         for name, row in rows.items():
             table.add_row(name, *(self._cell(row.cells.get(stage)) for stage in stages), _now(row))
         return table
 
     def _stages_that_fit(self, rows: dict[str, HostRow]) -> list[str]:
-        """The current stage with as many of its neighbours as the terminal has room for."""
+        """Return the current stage, and as many of the stages around it as fit the terminal's width."""
         stages = self._board.stages
         begun = [number for number, name in enumerate(stages) if any(name in row.cells for row in rows.values())]
         current, first, last = max(begun, default=0), 0, len(stages) - 1
         room = self._console.width - max(map(len, ["host", *rows])) - GAP - STEP_WIDTH
+
+        # Drop stages from the end that is farther from the current one.
         while first < last and sum(len(name) + GAP for name in stages[first : last + 1]) > room:
             if current - first >= last - current:
                 first += 1
@@ -167,11 +182,15 @@ class LiveView:
         return Text(f"✔ {cell.changes}", style="yellow") if cell.changes else Text("✔", style="green")
 
     def _counts(self, rows: dict[str, HostRow]) -> RenderableType:
+        """Return the display for a large cluster: how many hosts are in each state of each stage, and the slowest
+        hosts.
+        """
         table = _table()
         table.add_column("stage", no_wrap=True)
         for name in ("waiting", "at work", "done", "changed", "failed"):
             table.add_column(name, justify="right", no_wrap=True)
         table.add_column("", ratio=1)
+
         for stage in self._board.stages:
             cells = [cell for row in rows.values() if (cell := row.cells.get(stage))]
             dropped = sum(row.failure is not None and stage not in row.cells for row in rows.values())
@@ -183,11 +202,12 @@ class LiveView:
                 (sum(cell.failed for cell in cells), "red"),
             )
             table.add_row(stage, *(Text(str(count) if count else "·", style=style) for count, style in counts), "")
+
         room = self._console.height - FRAME - len(self._board.stages) - 1
         return Group(table, Text(), *self._slowest(rows, min(room, SLOWEST)))
 
     def _slowest(self, rows: dict[str, HostRow], room: int) -> Iterator[Text]:
-        """The hosts that have been busy longest."""
+        """Yield a line for each of the hosts that have been in their stage longest, at most `room` of them."""
         at_work = [
             (cell.begun, name, stage, row)
             for name, row in rows.items()
@@ -204,6 +224,7 @@ def _table() -> Table:
 
 
 def _now(row: HostRow) -> Text:
+    """Return the last column of a host's row: its failure, or else its current step and how long that has taken."""
     if row.failure:
         return Text(f"{row.failure.cause}: {row.failure.message}".partition("\n")[0], style="red")
     if row.step:
@@ -212,5 +233,5 @@ def _now(row: HostRow) -> Text:
 
 
 def clock(seconds: float) -> str:
-    """A duration as minutes and seconds: 0:07, 12:30."""
+    """Format a duration as minutes and seconds, such as 0:07 or 12:30."""
     return f"{int(seconds) // 60}:{int(seconds) % 60:02d}"

@@ -1,4 +1,8 @@
-"""Shows the tasks that a restore or a recovery ends, and the volumes that it releases."""
+"""Formats the tasks and volumes that are lost when Marathon's state is restored from a backup or recovered.
+
+Marathon kills the tasks that its restored state does not know, and releases their persistent volumes. The plans of the
+restore and recovery commands list these `Losses` before they ask for confirmation.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,7 @@ if TYPE_CHECKING:
 
 
 def loss_lines(losses: Losses) -> Iterator[str]:
+    """Yield the plan's lines about the tasks and volumes that will be lost, or a line that says that none will."""
     for line in (*task_lines(losses.tasks, "will end"), *losses.volume_lines()):
         yield click.style(line, fg="red")
     yield from ownerless_lines(losses.ownerless)
@@ -27,6 +32,7 @@ def loss_lines(losses: Losses) -> Iterator[str]:
 
 
 def task_lines(tasks: Iterable[Task], fate: str) -> Iterator[str]:
+    """Yield a line for each app, with the number and hosts of its tasks. `fate` is a phrase such as "will end"."""
     hosts = defaultdict(list)
     for task in tasks:
         hosts[task.app].append(task.host)
@@ -35,11 +41,13 @@ def task_lines(tasks: Iterable[Task], fate: str) -> Iterator[str]:
 
 
 def ownerless_lines(volumes: Iterable[Volume]) -> Iterator[str]:
+    """Yield a message for each volume that will remain on its host without an app."""
     for volume in volumes:
         yield f"the volume of {volume.app} on {volume.host} will stay, but no app will use it\n    {volume.path}"
 
 
 def losses_document(losses: Losses) -> Fields:
+    """Return the fields that describe the losses in the JSON or YAML output."""
     volumes = [
         {
             "app": volume.app,

@@ -1,4 +1,8 @@
-"""Puts changes into plain words: `create /etc/wgetrc on 5 hosts` in a plan, `created …` in a log."""
+"""Puts a change on the hosts into words: `create /etc/wgetrc on 5 hosts` in a plan, or `created …` in a log.
+
+The input is a `Result`, which says what a run did, or would do, to one file, package or service. Each of its `effects`
+has a verb and a target.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,7 @@ from mesosctl.support.text import host_list, plural
 
 
 def phrase(result: Result) -> str:
-    """What a pending change will do, or what a finished one did."""
+    """Return what a pending change will do, or in the past tense what a finished one did."""
     is_done = result.status is Status.CHANGED
     if not result.effects and result.message:
         return f"{result.resource}: {result.message}"
@@ -25,10 +29,10 @@ def _past(verb: Verb) -> str:
 
 
 def added_kind(result: Result) -> str:
-    """What a change adds if it does nothing else, otherwise ""."""
+    """Return the kind of thing that a change adds, such as "file" or "package", or "" unless that is all it does."""
     return result.effects[0].adds if len(result.effects) == 1 else ""
 
 
 def on_hosts(hosts: Sequence[str], total: int) -> str:
-    """Where a change happens. Names are left out if that is everywhere in a run of `total` hosts."""
+    """Return `on` and the names of the hosts, or `on 5 hosts` if they are all of the run's `total` hosts."""
     return f"on {plural(total, 'host') if len(hosts) == total > 1 else host_list(hosts, 40)}"

@@ -1,4 +1,7 @@
-"""The restarts in the dry runs of an operation whose plan does not list every change."""
+"""Lists the services that an operation will restart, according to its dry runs.
+
+Commands such as `mesosctl remove` use this, because their plans do not list every change on the hosts.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,9 @@ from mesosctl.support.text import host_list
 
 
 def lines(dry_runs: Sequence[Report]) -> Iterator[str]:
-    """A line for each service that will restart, and for each note of the hosts, such as a restart that can wait."""
+    """Yield a line for each service that will restart, and for each note from the hosts, such as a postponed
+    restart.
+    """
     restarting: dict[str, list[str]] = defaultdict(list)
     noted: dict[str, list[str]] = defaultdict(list)
     for report in dry_runs:

@@ -1,4 +1,8 @@
-"""What `secure --rotate` and `recover secrets` share: the pause in which clients get the new authority."""
+"""The option `--pause` and its message, shared by `mesosctl secure --rotate` and `mesosctl recover secrets`.
+
+Both commands replace the cluster's certificate authority (CA). With `--pause`, they stop while the old and the new CA
+are both valid, so that the operator can give the new one to clients.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +18,7 @@ pause_option = click.option(
 
 
 def paused_lines(cluster: Cluster, command: str) -> list[str]:
+    """Return the lines that explain the pause. `command` is the mesosctl command that continues the rotation."""
     return [
         "",
         "The rotation is paused. The old certificates and passwords are still in use.",

@@ -1,4 +1,9 @@
-"""The progress of a run as plain lines, for a pipe or a CI log."""
+"""Prints the progress of a run on the hosts as plain lines, for a pipe or a CI log.
+
+A run goes through stages, and applies resources such as files, packages and services on each host. Both classes here
+are `ReportListener`s, which the run's worker threads call for each event. `StageLog` is the default, and `VerboseLog`
+is for `--verbose`. On a terminal, the module `live` is normally used instead.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +31,7 @@ TITLES = {FACTS_STAGE: "Inspection of the hosts", **{stage.name: stage.title for
 SLOW_STEP = 5.0
 """Seconds after which a step that is still running gets a line, so that a log shows what a run is waiting for."""
 COUNTED_FROM = 3
-"""This many new files in one directory are counted instead of listed."""
+"""From this number on, new files in one directory are counted instead of listed."""
 
 
 def titles_of(stages: Iterable[Stage]) -> dict[str, str]:
@@ -35,7 +40,10 @@ def titles_of(stages: Iterable[Stage]) -> dict[str, str]:
 
 
 class StageLog:
-    """Prints each stage's changes when it ends, once for all their hosts. Failures and slow steps appear at once."""
+    """Prints the changes of each stage when the stage ends, with one line for all hosts that share a change.
+
+    Failures and slow steps are printed immediately. A step is the work on one resource that may take long.
+    """
 
     def __init__(self, hosts: Sequence[str], stages: Sequence[Stage] = ()) -> None:
         self._titles = TITLES | titles_of(stages)
@@ -46,11 +54,12 @@ class StageLog:
         self._steps: dict[str, str] = {}
         """The step that each busy host is in."""
         self._timers: dict[str, threading.Timer] = {}
-        """One for each step of `_steps`."""
+        """For each step in `_steps`, the timer that reports it as slow."""
         self._printing = threading.Lock()
 
     def stage_started(self, stage: str, hosts: list[str]) -> None:
-        if stage != self._stage:  # members of a quorum go through the same stage one at a time
+        # The same stage may be started several times, because the members of a quorum go through it one at a time.
+        if stage != self._stage:
             self.close()
             self._stage, self._has_heading = stage, False
 
@@ -77,7 +86,7 @@ class StageLog:
             self._print(_failure(host, stage, failure))
 
     def close(self) -> None:
-        """End the current stage."""
+        """Finish the current stage: cancel its timers, and print its changes."""
         for host in list(self._steps):
             self._step_ended(host)
         changes, self._changes = self._changes, {}
@@ -85,11 +94,13 @@ class StageLog:
             self._print(line)
 
     def _step_ended(self, host: str) -> None:
+        """Note that a host has finished its step, and cancel the step's timer if no other host is still in it."""
         step = self._steps.pop(host, None)
         if step and step not in self._steps.values():
             self._timers.pop(step).cancel()
 
     def _report_slow(self, step: str) -> None:
+        """Print which hosts are still in a step. This runs in the timer's thread."""
         if hosts := {host for host, current in self._steps.copy().items() if current == step}:
             self._print(f"in progress {self._on(hosts)}: {step} …")
 
@@ -97,6 +108,7 @@ class StageLog:
         return on_hosts([host for host in self._hosts if host in hosts], len(self._hosts))
 
     def _print(self, line: str) -> None:
+        """Print a line, preceded by the stage's heading if it is the stage's first."""
         with self._printing:
             if not self._has_heading:
                 self._has_heading = True
@@ -105,12 +117,17 @@ class StageLog:
 
 
 def _folded(changes: Mapping[Result, set[str]], place_of: Callable[[set[str]], str]) -> Iterator[str]:
-    """A line for each change and its place. Many new files of one directory share a line."""
+    """Yield a line for each change, with its hosts. Many new files in one directory share a line.
+
+    `changes` has the hosts of each change, and `format_hosts` turns those into a phrase such as `on h1`.
+    """
+    # New files are grouped by their directory and hosts. Every other change is a group of its own.
     groups: dict[tuple[str | Result, frozenset[str]], list[Result]] = {}
     for result, hosts in changes.items():
         is_new_file = added_kind(result) == "file" and result.status is Status.CHANGED
         directory = posixpath.dirname(result.effects[0].target) if is_new_file else ""
         groups.setdefault((directory or result, frozenset(hosts)), []).append(result)
+
     for (shared, _), results in groups.items():
         place = place_of(changes[results[0]])
         if len(results) >= COUNTED_FROM:
@@ -165,6 +182,10 @@ def _paint(status: Status) -> str:
 
 
 def log_line(line: str) -> None:
-    """Print from a worker thread. It lacks click's context, which turns colours off for NO_COLOR."""
-    with suppress(BrokenPipeError):  # a reader that went away (`| head`) must not end a run that changes hosts
+    """Print a line from a worker thread.
+
+    Such a thread has no click context, which would normally remove colours if NO_COLOR is set. So that is done here.
+    """
+    # A closed pipe, as with `| head`, must not abort a run that is changing hosts.
+    with suppress(BrokenPipeError):
         echo(line, strip_colours=bool(os.environ.get("NO_COLOR")))

@@ -1,4 +1,8 @@
-"""How secrets and changes of them are shown. No value ever arrives here."""
+"""Prints the output of the `mesosctl secret` commands, which manage the secrets that Marathon stores for apps.
+
+Each command that changes a secret has a view here (see `cli/view.py`), which prints its plan and outcome, and builds
+its JSON or YAML document. This module handles only names and metadata, never the value of a secret.
+"""
 
 from __future__ import annotations
 
@@ -22,12 +26,15 @@ _STORED = {
 
 
 class _SecretView(MarathonView[P, Never, R]):
+    """The base of the views of commands that change the secret `name`."""
+
     def __init__(self, connection: ClusterConnection, name: str) -> None:
         super().__init__()
         self._connection = connection
         self._name = name
 
     def _show_outdated(self, secret: SecretStatus) -> None:
+        """Print the restart commands for the apps whose running tasks still have an older value of the secret."""
         if secret.outdated:
             echo("Running tasks will keep the old value until you restart them:")
         for id in secret.outdated:
@@ -86,6 +93,7 @@ class SecretRemovalView(_SecretView[SecretRemovalPlan, SecretStatus]):
 
 
 def show_secrets(secrets: Sequence[SecretStatus], cluster: str) -> None:
+    """Print the table of `secret list`, and then any problems that Marathon reports with the secrets."""
     if secrets:
         table([("NAME", "CHANGED (UTC)", "BY", "USED BY"), *map(_row, secrets)], fold=3)
     else:

@@ -1,4 +1,8 @@
-"""The status of a cluster as people read it."""
+"""Prints the text output of `mesosctl status`.
+
+It has three parts: a table of each host's services, the problems that were found on hosts, and a summary of the whole
+cluster. `inspection/status.py` collects the data. The cluster is "green" if everything is healthy.
+"""
 
 from __future__ import annotations
 
@@ -27,12 +31,18 @@ from mesosctl.tasks.zookeeper.component import ZooKeeperMember
 
 COLOURS = {"good": "green", "warning": "yellow", "bad": "red"}
 DOWN = ("unreachable", "refused", "timeout", "connection-lost")
-"""After any other failure, such as a missing password, the host may be perfectly well."""
+"""The causes of failure for which a host is shown as down.
+
+After any other failure, such as a missing password, the host may be perfectly well, and is shown as unknown.
+"""
 COMMAND = "    mesosctl "
-"""Begins a line that is there to be copied, and so is never broken."""
+"""The prefix of a line with a command for the user to copy. Such a line is never wrapped."""
 
 
 def show(cluster: Cluster, status: ClusterStatus) -> None:
+    """Print the status of the cluster. If the inventory is so outdated that the status is meaningless, say only
+    that.
+    """
     if control_machine.misleads(status.out_of_date):
         lines = [*_out_of_date(status), f"status {cluster.name}: unknown"]
     else:
@@ -42,14 +52,20 @@ def show(cluster: Cluster, status: ClusterStatus) -> None:
 
 
 def unprotected_ports(cluster: Cluster) -> list[int]:
+    """Return the ports through which the cluster can be changed without a password."""
     return [port.number for ports in open_ports(cluster).values() for port in ports]
 
 
 def _table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
+    """Yield the lines of the table, which has a row for each service on each host.
+
+    A host that could not be queried, or that has no services, gets a row that says so.
+    """
     name_width = max(4, *(len(host.host) for host in hosts)) + 2
     width = max(12, *(len(service.name) for host in hosts for service in host.services), 0) + 2
     head = f"{'HOST':<{name_width}}{'SERVICE':<{width}}{'STATE':<11}{'ENABLED':<9}{'SINCE':<14}"
     yield f"{head}{'MODE':<12}CLIENTS"
+
     for host in hosts:
         for service in host.services:
             state = click.style(f"{service.state:<11}", fg="green" if service.state == "active" else "red")
@@ -57,6 +73,7 @@ def _table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
             since = "-" if service.seconds is None else duration(service.seconds)
             line = f"{host.host:<{name_width}}{service.name:<{width}}{state}{enabled}{since:<14}"
             yield f"{line}{_mode(host, service.name)}{_restarts(service)}".rstrip()
+
         if host.failure:
             state = click.style("down", fg="red") if host.failure.cause in DOWN else click.style("unknown", fg="yellow")
             yield f"{host.host:<{name_width}}{'':<{width}}{state}: {host.failure.cause}"
@@ -69,23 +86,28 @@ def _restarts(service: ServiceState) -> str:
 
 
 def _mode(host: HostStatus, service: str) -> str:
-    """The last columns of a service: its mode, and for ZooKeeper the number of clients."""
+    """Return the last columns of a service's row: its mode, such as `leader`, and for ZooKeeper the number of
+    clients.
+    """
     standing = next(
         (host.standings.get(component.role) for component in COMPONENTS if component.service == service), None
     )
     if not standing:
         return ""
+
     state = standing.state
     clients = str(standing.connections) if isinstance(standing, ZooKeeperMember) else ""
     return (state if state.works else click.style(state, fg="red")) + " " * (12 - len(state)) + clients
 
 
 def _failures(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
+    """Yield a paragraph for each failure or problem of the hosts. Hosts with the same problem share one."""
     problems: list[Problem] = []
     for host in hosts:
         if failure := host.failure:
             problems.append(Problem(failure.cause, (host.host,), failure.message, failure.fix))
         problems += host.problems
+
     for problem in merged(problems):
         head = click.style(f"{host_list(problem.hosts, 60)}: {problem.id}: ", fg="red")
         yield ""
@@ -95,6 +117,11 @@ def _failures(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
 
 
 def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
+    """Yield the summary below the table.
+
+    It has the health of each component, problems of the whole cluster, troubled apps, expiring certificates, versions,
+    and how to reach the web UIs. The last line says whether the cluster is green.
+    """
     yield ""
     unasked = frozenset(host.host for host in status.hosts if host.failure)
     unknown = {host.host for host in status.hosts if host.failure and host.failure.cause not in DOWN}
@@ -102,18 +129,22 @@ def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
         if health := status.healths.get(component.probe.summary_key):
             description = health.describe(unasked)
             members = {host.name for host in cluster.with_role(component.role)}
+            # If all of a component's hosts may be up but could not be queried, do not call it unhealthy.
             if members and members <= unknown:
                 description = Description("unknown", level="warning")
             yield f"{component.probe.title}: {_description(description, unasked)}"
+
     for problem in (*status.disasters, *status.unlisted, *work_causes.of_standstills(status)):
         first_line, *more_lines = problem.text.split("\n")
         yield f"{click.style(problem.title, fg='red', bold=True)}: {first_line}"
         yield from (f"  {line}" for line in more_lines)
         yield f"  → {problem.fix}"
+
     yield from app_lines(status)
     yield from certificate_lines(cluster, status)
     yield from versions.present(cluster, status.hosts)
     yield from versions.unfinalized(status.hosts)
+
     overall = (
         click.style("green", fg="green", bold=True) if status.green else click.style("not green", fg="red", bold=True)
     )
@@ -121,6 +152,7 @@ def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
         yield f"Ports that need no password: {', '.join(map(str, ports))}; see mesosctl check"
     yield from _tunnel_lines(cluster, forwarded_pages(cluster, status))
     yield from _out_of_date(status) if status.out_of_date else login_lines(cluster)
+
     if not status.green:
         yield "Run mesosctl doctor to see the causes and how to fix them"
     asked, listed = len(status.hosts), len(cluster.hosts)
@@ -129,14 +161,20 @@ def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
 
 
 def _out_of_date(status: ClusterStatus) -> Iterator[str]:
+    """Yield the warning that the inventory or the secrets on this machine are out of date, if they are."""
     if refusal := status.out_of_date:
         yield click.style(refusal.text[0].upper() + refusal.text[1:], fg="yellow", bold=True)
         yield f"  → {refusal.fix}"
 
 
 def _tunnel_lines(cluster: Cluster, pages: Sequence[ForwardedPage]) -> Iterator[str]:
+    """Yield the `mesosctl ssh` commands that forward the web UIs which this machine cannot reach directly.
+
+    There is one command for each host through which the connections go.
+    """
     is_found_anyway = Path(os.environ.get(find.VARIABLE) or find.DEFAULT).resolve() == cluster.path.resolve()
     inventory = [] if is_found_anyway else ["-i", str(cluster.path)]
+
     for via in dict.fromkeys(page.via for page in pages):
         own = [page for page in pages if page.via == via]
         places = " and ".join(f"{page.title} at {page.url}" for page in own)
@@ -146,7 +184,7 @@ def _tunnel_lines(cluster: Cluster, pages: Sequence[ForwardedPage]) -> Iterator[
 
 
 def login_lines(cluster: Cluster) -> Iterator[str]:
-    """How people log in to the pages of a secured cluster."""
+    """Yield the lines that tell people how to log in to the web UIs of a secured cluster."""
     state = ClusterState(cluster.state_dir)
     if cluster.secure and state.password.exists():
         yield f"Log in to the pages and APIs as {OPERATOR}, with the password in {state.password}"
@@ -154,6 +192,7 @@ def login_lines(cluster: Cluster) -> Iterator[str]:
 
 
 def _description(description: Description, unasked: frozenset[str]) -> str:
+    """Return the text of a component's line in the summary. `failed_hosts` are those that could not be queried."""
     silent = [name for name in description.missing if name in unasked]
     absent = [name for name in description.missing if name not in unasked]
     parts = [click.style(description.verdict, fg=COLOURS[description.level], bold=True), *description.details]

@@ -1,6 +1,7 @@
-"""The summary of a run, on one screen or as one JSON document.
+"""Prints the summary at the end of a run on the hosts, such as `mesosctl bootstrap`, and derives its exit code.
 
-The JSON document, the only thing on standard output then:
+The run's `Report` has a result for each resource (a file, a package, a service …) in each stage on each host. As text,
+the summary fits on one screen. With `--output json`, this document is the only thing on standard output:
 
     {"run": id, "cluster": name, "action": name, "seconds": number, "interrupted": bool,
      "counts": {"ok": n, "changed": n, "pending": n, "failed": n, "skipped": n},
@@ -9,7 +10,7 @@ The JSON document, the only thing on standard output then:
                       "stages": [{"stage": name, "seconds": number,
                                   "results": [{"resource": text, "status": text, "message": text, "diff": text}]}]}}}
 
-`status` is a `Status`, `cause` that of a `HostFailure`. Secrets are masked already.
+`status` is a value of `Status`, and `cause` comes from `HostFailure`. Secrets are already masked in the report.
 """
 
 from __future__ import annotations
@@ -30,25 +31,29 @@ from mesosctl.operations.runner import CONTINUE
 from mesosctl.support.text import duration, host_list, plural
 
 UNLIMITED = 100_000
-"""Number of lines if the output is not a terminal."""
+"""The height that is assumed if the output is not a terminal."""
 MESSAGE_LINES = 6
-"""Lines of a failure's message that are shown."""
+"""How many of the last lines of a failure's message are shown after its first line."""
 
 
 def show(report: Report, options: RunOptions, *, with_text: bool = True) -> None:
-    """Print the summary of a run, or its document."""
-    with suppress(BrokenPipeError):  # without a reader, the exit code still reports the result
+    """Print the summary of a run, or its document if --output asks for one. Without `with_text`, print only the
+    latter.
+    """
+    # If the pipe has been closed, the exit code must still report the result.
+    with suppress(BrokenPipeError):
         render(report, options.output, text=show_text if with_text else lambda report: None, document=document)
 
 
 def show_text(report: Report) -> None:
+    """Print the summary as text, shortened to the terminal's height."""
     size = shutil.get_terminal_size((100, 40))
     height = size.lines if screen.stream.isatty() else UNLIMITED
     echo("\n".join(lines(report, size.columns, height)), wrap=True)
 
 
 def show_remarks(report: Report) -> None:
-    """Print what the changes of a plan do not show: the hosts that failed, and notes."""
+    """Print the failed hosts and the notes of a dry run, which its list of changes does not show."""
     width = shutil.get_terminal_size((100, 40)).columns
     failures = ["", _headline(report), *_kinds_of_failures(report, width)] if report.failures else []
     for line in [*failures, *_notes(report, width)]:
@@ -56,7 +61,6 @@ def show_remarks(report: Report) -> None:
 
 
 def exit_code(report: Report) -> ExitCode:
-    """The exit code for a report."""
     if report.interrupted:
         return ExitCode.INTERRUPTED
     if report.failed:
@@ -65,7 +69,7 @@ def exit_code(report: Report) -> ExitCode:
 
 
 def document(report: Report) -> dict[str, Any]:
-    """The run as plain data for JSON, as described at the top of this module."""
+    """Return the report as plain data, in the form that this module's docstring describes."""
     return {
         "run": report.run_id,
         "cluster": report.cluster,
@@ -78,7 +82,7 @@ def document(report: Report) -> dict[str, Any]:
 
 
 def failures_document(report: Report) -> dict[str, dict[str, str]]:
-    """The field `failures` of a command's document."""
+    """Return each host's failure by host name, for the field `failures` in a command's JSON output."""
     return {name: asdict(failure) for name, failure in report.failures.items()}
 
 
@@ -107,11 +111,15 @@ def _host_document(host: HostReport) -> dict[str, Any]:
 
 
 def lines(report: Report, width: int, height: int) -> list[str]:
-    """The summary of a run in at most `height` - 1 lines of text; with many failures, one line of each kind."""
+    """Return the summary as at most `height` - 1 lines.
+
+    If the full text is too long, the failures are reduced to one line for each cause, and the rest is cut off.
+    """
     head = ["", _headline(report)]
     room = height - 1 - len(head)
     counts, notes = _counts(report, width), _notes(report, width)
     stopped = _stopped(report, width)
+
     body = [*counts, *_failures(report, width), *stopped, *notes]
     if len(body) > room:
         body = _cut([*_kinds_of_failures(report, width), *stopped, *notes, *counts], room)
@@ -119,8 +127,10 @@ def lines(report: Report, width: int, height: int) -> list[str]:
 
 
 def _headline(report: Report) -> str:
+    """Return the first line, such as `bootstrap prod: 12 changes on 5 hosts in 8.3 s`."""
     failed = len(_failed(report))
     changes, pending = report.count(Status.CHANGED), report.count(Status.PENDING)
+
     parts = []
     if report.interrupted:
         parts.append(click.style("interrupted", fg="red", bold=True))
@@ -132,18 +142,20 @@ def _headline(report: Report) -> str:
         parts.append(click.style(plural(changes, "change"), bold=True))
     elif not parts:
         parts.append(click.style("nothing to change", fg="green", bold=True))
+
     where = "" if failed and not (changes or pending) else f" on {plural(len(report.hosts), 'host')}"
     return f"{report.action} {report.cluster}: {', '.join(parts)}{where} in {duration(report.seconds, tenths=True)}"
 
 
 def _counts(report: Report, width: int) -> list[str]:
-    """Hosts with the same counts share a line."""
+    """Return a table that counts each host's results by status. Hosts with the same counts share a row."""
     shown = [status for status in Status if report.count(status)]
     groups: dict[tuple[int, ...], list[str]] = {}
     for name, host in report.hosts.items():
         groups.setdefault(tuple(host.count(status) for status in shown), []).append(name)
     if not shown:
         return []
+
     table = ["", "".join(f"{status:>9}" for status in shown) + "  hosts"]
     for counts, hosts in groups.items():
         cells = (
@@ -155,10 +167,11 @@ def _counts(report: Report, width: int) -> list[str]:
 
 
 def _failures(report: Report, width: int) -> list[str]:
-    """A block of lines for each kind of failure."""
+    """Return a paragraph for each distinct failure, with its hosts, its message and its fix."""
     groups: dict[HostFailure, list[str]] = {}
     for name, failure in _failed(report):
         groups.setdefault(failure, []).append(name)
+
     text = []
     for failure, hosts in groups.items():
         first, *rest = failure.message.splitlines() or [""]
@@ -171,10 +184,13 @@ def _failures(report: Report, width: int) -> list[str]:
 
 
 def _kinds_of_failures(report: Report, width: int) -> list[str]:
-    """Each cause with its hosts, and the message of the first one."""
+    """Return a line for each cause of failure, with its hosts and the start of one host's message, followed by the
+    fix.
+    """
     groups: dict[tuple[str, str], list[tuple[str, HostFailure]]] = {}
     for name, failure in _failed(report):
         groups.setdefault((failure.cause, failure.fix), []).append((name, failure))
+
     text = [""] if groups else []
     for (cause, fix), members in groups.items():
         hosts = host_list([name for name, _ in members], width // 2)
@@ -185,13 +201,16 @@ def _kinds_of_failures(report: Report, width: int) -> list[str]:
 
 
 def _failed(report: Report) -> list[tuple[str, HostFailure]]:
-    """The hosts that failed, without those that Ctrl-C stopped."""
+    """Return the name and failure of each host that has failed, except those that Ctrl-C has stopped."""
     failures = ((name, host.failure) for name, host in report.hosts.items() if host.failure)
     return [(name, failure) for name, failure in failures if failure.cause != "interrupted"]
 
 
 def _stopped(report: Report, width: int) -> list[str]:
-    """The stages in which Ctrl-C stopped hosts."""
+    """Return the lines that say where Ctrl-C has stopped each host and how to continue, or [] if it was not pressed.
+
+    For each host, that is the first resource that was skipped, or else its last stage.
+    """
     if not report.interrupted:
         return []
     groups: dict[str, list[str]] = {}
@@ -217,6 +236,7 @@ def _red(text: str) -> str:
 
 
 def _notes(report: Report, width: int) -> list[str]:
+    """Return the section `Notes:`, with each distinct note and its hosts, or [] if there are none."""
     groups: dict[str, list[str]] = {}
     for name, host in report.hosts.items():
         for note in host.notes:
@@ -226,7 +246,7 @@ def _notes(report: Report, width: int) -> list[str]:
 
 
 def _cut(text: list[str], room: int) -> list[str]:
-    """Truncate to a number of lines. The last one says how many are missing."""
+    """Shorten the text to at most `room` lines. If any are dropped, the last line says how many."""
     if len(text) <= room:
         return text
     left = len(text) - room + 1

@@ -1,4 +1,9 @@
-"""Shows the tasks and persistent volumes that a plan ends, releases or deletes."""
+"""Formats the tasks that a plan will kill and the persistent volumes that it will destroy, as text and as JSON.
+
+Commands such as `mesosctl app destroy`, `remove` and `reset` show these before they ask for confirmation. The input is
+usually one `Holdings` for each agent: its tasks, its live volumes, and its trash. The trash is where an agent keeps the
+data of destroyed volumes for a while. A volume's "fate" is the phrase that says what will happen to it.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +25,7 @@ if TYPE_CHECKING:
 
 
 def task_lines(tasks: Iterable[Task]) -> Iterator[str]:
-    """A line for each app, pod and other framework."""
+    """Yield a line for each app, pod or other framework whose tasks will be killed, with their number and hosts."""
     hosts = defaultdict(list)
     for task in tasks:
         hosts[task.app or task.framework or "other frameworks"].append(task.host)
@@ -30,7 +35,7 @@ def task_lines(tasks: Iterable[Task]) -> Iterator[str]:
 
 
 def deletion_lines(holdings: Sequence[Holdings]) -> Iterator[str]:
-    """What happens to live and trashed volumes when the agents' work directories are emptied."""
+    """Yield what will happen to each live or trashed volume when the agents' work directories are emptied."""
     for agent in holdings:
         for volume in (*agent.volumes, *agent.trash):
             is_deleted = PurePosixPath(volume.path).is_relative_to(agent.work_dir)
@@ -39,7 +44,7 @@ def deletion_lines(holdings: Sequence[Holdings]) -> Iterator[str]:
 
 
 def release_lines(holdings: Sequence[Holdings]) -> Iterator[str]:
-    """What happens to the live volumes when their apps are destroyed."""
+    """Yield what will happen to each live volume when its app is destroyed."""
     for agent in holdings:
         for volume in agent.volumes:
             yield volume_line(volume, _fate_of_released(volume, agent.retention))
@@ -47,17 +52,22 @@ def release_lines(holdings: Sequence[Holdings]) -> Iterator[str]:
 
 
 def _fate_of_released(volume: StoredVolume, retention: float) -> str:
+    """Return the fate of a destroyed app's volume, on an agent whose trash keeps data for `retention` seconds."""
     if volume.empty:
         return "is empty, and will be deleted"
     if not retention:
         return deleted()
+
     is_whole_disk = volume.path == volume.disk
     limit = ", or until its disk gets a new volume" if is_whole_disk else ""
     return to_trash(volume, f" for {duration(retention)}{limit}")
 
 
 def to_trash(volume: StoredVolume, how_long: str = "", *, incoming_bytes: int | None = 0) -> str:
-    """What will happen to the data of a volume. `incoming_bytes` replace them; None if their size is unknown."""
+    """Return a phrase that says whether a volume's data will go to the trash, or its disk is too full for that.
+
+    `incoming_bytes` is the size of new data that will replace the old on the same disk, or None if that is unknown.
+    """
     if volume.trash_keeps(incoming_bytes):
         return f"will go to the trash{how_long}{volume.trash_caveat(incoming_bytes or 0)}"
     if incoming_bytes is None and volume.room_until_deletion:
@@ -66,6 +76,7 @@ def to_trash(volume: StoredVolume, how_long: str = "", *, incoming_bytes: int | 
 
 
 def endangered_line(endangered: EndangeredEntry) -> str:
+    """Return the warning that an entry in the trash may be deleted to make room for new data."""
     condition = ", if a new volume is created on its disk" if endangered.depends_on_placement else ""
     fate = f"may be deleted to make room for the new data{condition}"
     return click.style(f"{described(endangered.entry)} {fate}; {endangered.way_out}", fg="red")
@@ -76,6 +87,9 @@ def endangered_document(endangered: Sequence[EndangeredEntry]) -> dict[str, obje
 
 
 def silence_lines(holdings: Sequence[Holdings], consequence: str) -> Iterator[str]:
+    """Yield one line that lists the agents which gave no report, if any. `consequence` says what that means for the
+    plan.
+    """
     if silent := [agent for agent in holdings if agent.error]:
         assert silent[0].error
         hosts = host_list([agent.host for agent in silent], 60)
@@ -83,6 +97,7 @@ def silence_lines(holdings: Sequence[Holdings], consequence: str) -> Iterator[st
 
 
 def volume_line(volume: StoredVolume, fate: str) -> str:
+    """Return two lines: the volume with its fate, and its path."""
     return f"  {described(volume)} {fate}\n    {printable(volume.path)}"
 
 
@@ -91,7 +106,7 @@ def deleted() -> str:
 
 
 def described(volume: StoredVolume) -> str:
-    """`/db: volume data on h1 (12 kB)`."""
+    """Return a description such as `/db: volume data on h1 (12 kB)`."""
     kind = f"trashed volume {volume.entry}" if volume.entry else f"volume {volume.container_path}".rstrip()
     size = "" if volume.used_bytes is None else f" ({used(volume)})"
     owner = volume.app or volume.id
@@ -104,7 +119,7 @@ def used(volume: StoredVolume) -> str:
 
 
 def byte_size(count: int) -> str:
-    """In the units of Mesos, which are powers of 1024."""
+    """Format a number of bytes in the units of Mesos, which are powers of 1024. Sizes in kB are rounded up."""
     for unit, size in (("TB", 2**40), ("GB", 2**30), ("MB", 2**20)):
         if count >= size:
             return f"{count / size:.1f} {unit}"
@@ -131,7 +146,7 @@ def volume_document(volume: StoredVolume) -> dict[str, object]:
 
 
 def holdings_document(holdings: Sequence[Holdings]) -> dict[str, object]:
-    """The fields `volumes` and `silent_agents` of a command's document."""
+    """Return the fields `volumes` and `silent_agents` for a command's JSON output."""
     return {
         "volumes": [volume_document(volume) for agent in holdings for volume in (*agent.volumes, *agent.trash)],
         "silent_agents": [{"host": agent.host, "error": agent.error.what} for agent in holdings if agent.error],

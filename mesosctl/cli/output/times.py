@@ -1,4 +1,7 @@
-"""How long ago something happened, by the cluster's clock."""
+"""Formats how long ago one of Marathon's timestamps was.
+
+The age is measured by the cluster's clock, so that it is right even if this machine's clock is not.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,7 @@ from mesosctl.transport import server_time
 
 
 def age_of(moment: str) -> str:
-    """The age of a time in Marathon's format; "" if the text is not a time."""
+    """Return the age of an ISO timestamp, such as `5 min`, or "" if the text is not a timestamp."""
     try:
         return duration(server_time.now() - datetime.fromisoformat(moment).timestamp())
     except (ValueError, TypeError):
@@ -17,6 +20,6 @@ def age_of(moment: str) -> str:
 
 
 def ago(moment: str) -> str:
-    """` (5 min ago)`, to follow what happened then; "" if the text is not a time."""
+    """Return a suffix such as ` (5 min ago)` for an ISO timestamp, or "" if the text is not a timestamp."""
     elapsed = age_of(moment)
     return f" ({elapsed} ago)" if elapsed else ""

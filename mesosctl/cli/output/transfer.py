@@ -1,4 +1,4 @@
-"""Shows the progress of a volume that is read or filled."""
+"""Shows the progress while the data of a persistent volume is exported, imported or moved."""
 
 from __future__ import annotations
 
@@ -13,13 +13,18 @@ from mesosctl.support.text import printable
 
 REDRAW_SECONDS = 0.2
 LINE_SECONDS = 10.0
-"""Between lines if standard error is not a terminal."""
+"""The time between two lines of progress if standard error is not a terminal."""
 START_OVER = "\r\x1b[K"
+"""Moves the cursor to the start of the line, and erases the line."""
 
 
 @contextmanager
 def meter(title: str, expected: int | None) -> Iterator[Callable[[int], None]]:
-    """A `volume_data.Meter` on standard error. In a terminal it is one line, which is drawn in place."""
+    """Provide a function that is called with the bytes transferred so far, and prints the progress to standard error.
+
+    `expected` is the estimated total, if known. On a terminal, a single line is redrawn, and erased at the end. This
+    implements `Meter` of `operations/storage/volume_data.py`.
+    """
     is_terminal = sys.stderr.isatty()
     began = shown = time.monotonic()
 
@@ -29,6 +34,7 @@ def meter(title: str, expected: int | None) -> Iterator[Callable[[int], None]]:
         if now - shown < (REDRAW_SECONDS if is_terminal else LINE_SECONDS):
             return
         shown = now
+
         total = f" of about {byte_size(expected)}" if expected else ""
         line = printable(f"  {title}: {byte_size(size)}{total}, {byte_size(round(size / (now - began)))}/s")
         _write(START_OVER + line if is_terminal else f"{line}\n")
@@ -41,12 +47,17 @@ def meter(title: str, expected: int | None) -> Iterator[Callable[[int], None]]:
 
 
 def pause_length(copies_locally: bool) -> str:
-    """For how long a plan says that an instance will be stopped. The room is measured when its turn has come."""
+    """Return the phrase with which a plan says how long an app's instance will be stopped while its volume is read.
+
+    With `copies_locally`, the volume is first copied on its host, so that the instance can start again sooner. Whether
+    the disk has room for that is only measured just before the copy, so the phrase covers both cases.
+    """
     if copies_locally:
         return "for a copy on its host (for the whole transfer if the disk lacks room)"
     return "for the whole transfer"
 
 
 def _write(text: str) -> None:
-    with suppress(OSError):  # the transfer continues even if nobody is watching
+    # A closed standard error must not abort the transfer.
+    with suppress(OSError):
         echo(text, nl=False, err=True)

@@ -1,4 +1,9 @@
-"""Shows Marathon's verdict on a change: its consequences and its warnings. Its refusals become the command's error."""
+"""Prints Marathon's verdict on a change to apps, pods or jobs, and converts it for JSON output.
+
+Before mesosctl applies a change, it asks Marathon what would happen. The `Verdict` has "consequences", such as a URL
+that will no longer be served, and three kinds of "findings". Refusals make the command fail, and are printed elsewhere
+as its error. Probable mistakes do so too, unless the user passes `--accept`. Warnings are only printed.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +27,7 @@ accept_mistake_option = click.option(
 
 
 def show_consequences(verdict: Verdict, id: str, *, dry_run: bool) -> None:
-    """What the change means for one app, pod or job. It belongs below the line that names it."""
+    """Print the consequences for one app, pod or job, indented to follow the line that announces its change."""
     for consequences in verdict.consequences:
         if consequences.id == id:
             for line, colour in _lines(consequences, "would" if dry_run else "will"):
@@ -30,14 +35,14 @@ def show_consequences(verdict: Verdict, id: str, *, dry_run: bool) -> None:
 
 
 def show_warnings(verdict: Verdict, accepted: Collection[str] = ()) -> None:
-    """The warnings, and the probable mistakes that the user has accepted."""
+    """Print the verdict's warnings, and the probable mistakes whose codes the user has `accepted`."""
     for finding in (*(mistake for mistake in verdict.mistakes if mistake.code in accepted), *verdict.warnings):
         text = ": ".join(filter(None, ("warning", finding.id, finding_text(finding))))
         echo(f"{text}; {finding.fix}" if finding.fix else text, escape=True, colour="yellow", err=True)
 
 
 def verdict_document(verdict: Verdict) -> dict[str, object]:
-    """The fields `findings` and `consequences` of a command's document."""
+    """Return the fields `findings` and `consequences` for a command's JSON output."""
     consequences = list(map(_consequences_document, verdict.consequences))
     return {"findings": findings_document(verdict), "consequences": consequences}
 
@@ -48,15 +53,21 @@ def findings_document(verdict: Verdict) -> list[dict[str, object]]:
 
 
 def _lines(consequences: Consequences, will: str) -> Iterator[tuple[str, str | None]]:
+    """Yield a line and its colour for each consequence: losses in red, then gains, changed volumes and restarts.
+
+    `will` is the word "will", or "would" in a dry run.
+    """
     for url in consequences.urls.lost:
         yield f"{url} {will} no longer be served", "red"
     for port in consequences.ports.lost:
         yield f"the service port {port} {will} no longer be served", "red"
     for name in (*consequences.names.lost, *consequences.vips.lost):
         yield f"{name} {will} no longer resolve", "red"
-    if consequences.action != "destroy":  # that lists the volumes themselves
+    # A command that destroys the app lists its volumes itself.
+    if consequences.action != "destroy":
         for volume in consequences.volumes.lost:
             yield f"the volume {volume} {will} be released, with its data", "red"
+
     for url in consequences.urls.gained:
         yield f"{url} {will} be served", None
     for port in consequences.ports.gained:
@@ -65,6 +76,7 @@ def _lines(consequences: Consequences, will: str) -> Iterator[tuple[str, str | N
         yield f"{name} {will} resolve", None
     for volume in consequences.volumes.gained:
         yield f"the volume {volume} {will} be created", None
+
     for change in consequences.changed_volumes:
         if change.path != change.path_before:
             yield f"the volume {change.path_before} {will} be mounted at {change.path}, with its data", None
@@ -75,7 +87,7 @@ def _lines(consequences: Consequences, will: str) -> Iterator[tuple[str, str | N
 
 
 def _finding_document(kind: str, finding: Finding) -> dict[str, object]:
-    """The message stays out: it may quote a value, and values may be secrets."""
+    """Return a finding for JSON output. Its message is left out, because that may quote a value that is a secret."""
     return {"kind": kind, "code": finding.code, "id": finding.id, "field": finding.field, "fix": finding.fix}
 
 
