@@ -32,15 +32,16 @@ def access_lines(access: AppAccess) -> Iterator[str]:
 
 def warning_lines(access: AppAccess) -> list[str]:
     """Return the warnings about URLs that are not served or not confirmed, and Marathon's own, without duplicates."""
-    unknown = (url for url in access.unconfirmed if url.required)
-    texts = [
-        *(
-            f"{url.url or f'the port with index {url.port_index}'} is not served: {url.message}"
-            for url in access.unserved
-        ),
-        *(f"it is unknown whether the ingress serves this app: {url.message}" for url in unknown),
-        *(f"{warning.message}; {warning.fix}" if warning.fix else warning.message for warning in access.warnings),
-    ]
+    texts: list[str] = []
+    for url in access.unserved:
+        subject = url.url or f"the port with index {url.port_index}"
+        texts.append(f"{subject} is not served: {url.message}")
+    for url in access.unconfirmed:
+        if url.required:
+            texts.append(f"it is unknown whether the ingress serves this app: {url.message}")
+    for warning in access.warnings:
+        texts.append(f"{warning.message}; {warning.fix}" if warning.fix else warning.message)
+
     return [f"warning: {text}" for text in dict.fromkeys(texts)]
 
 
@@ -51,9 +52,9 @@ def excerpt_lines(excerpt: LogExcerpt) -> Iterator[tuple[str, list[str]]]:
     """
     if error := excerpt.error:
         yield ": ".join(filter(None, ("its output cannot be read", error.where, error.what))), []
-    for end in excerpt.files:
-        origin = f"{end.source.container or end.source.task.short} on {end.source.task.host}"
-        yield f"the end of {end.name} ({origin}):", [f"| {line}" for line in end.lines]
+    for tail in excerpt.files:
+        origin = f"{tail.source.container or tail.source.task.short} on {tail.source.task.host}"
+        yield f"the end of {tail.name} ({origin}):", [f"| {line}" for line in tail.lines]
 
 
 def _reachable_by(url: AppUrl) -> str:

@@ -71,9 +71,10 @@ class ProgressDisplay:
     def close(self, *, succeeded: bool) -> None:
         """Erase the live table. If the deployment has failed, print the kept output of its crashed instances."""
         if self._live:
-            self._live.stop()  # which erases the table
-        for id, excerpt in () if succeeded else self._excerpts.items():
-            show_excerpt(id, excerpt)
+            self._live.stop()
+        if not succeeded:
+            for id, excerpt in self._excerpts.items():
+                show_excerpt(id, excerpt)
 
 
 def show_excerpt(id: str, excerpt: LogExcerpt) -> None:
@@ -103,13 +104,13 @@ class AppLines:
                 self._say(f"{id} failed", f"{id}: {snapshot.crashes(app)}", key=failure.task)
         self._say("", f"Marathon is not responding: {snapshot.outage}" if snapshot.outage else "")
 
-    def _say(self, about: str, line: str, key: str = "") -> None:
+    def _say(self, topic: str, line: str, key: str = "") -> None:
         """Print the line, unless it is empty or the same as the last one for this topic.
 
         If `key` is given, it is compared in place of the line. That is for lines whose times and counts keep changing.
         """
-        if self._said.get(about, "") != (key or line):
-            self._said[about] = key or line
+        if self._said.get(topic, "") != (key or line):
+            self._said[topic] = key or line
             if line:
                 echo(line, escape=True)
 
@@ -187,7 +188,7 @@ def _bar(app: AppState) -> RenderableType:
 
     text = Text()
     drawn = 0
-    upto = 0
+    counted = 0
     for count, style, mark in (
         (good, "green", "━"),
         (max(app.running - good - app.unhealthy, 0), "cyan", "━"),
@@ -195,8 +196,8 @@ def _bar(app: AppState) -> RenderableType:
         (app.staged, "yellow", "━"),
         (app.outdated, "bright_black", "━"),
     ):
-        upto += count
-        width = min(BAR, round(BAR * upto / total)) - drawn
+        counted += count
+        width = min(BAR, round(BAR * counted / total)) - drawn
         text.append(mark * max(width, 0), style=style)
         drawn += max(width, 0)
     return text.append("·" * (BAR - drawn), style="bright_black")

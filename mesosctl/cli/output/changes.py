@@ -60,7 +60,8 @@ def overview(report: Report, titles: Mapping[str, str]) -> Iterator[str]:
     listed.
     """
     by_stage = _in_order(grouped(report, diffs=False), titles)
-    if sum(bool(added_kind(change.result)) for changes in by_stage.values() for change in changes) <= LISTED:
+    addition_count = sum(bool(added_kind(change.result)) for changes in by_stage.values() for change in changes)
+    if addition_count <= LISTED:
         yield from lines(report, titles, diffs=False)
         return
 
@@ -83,8 +84,8 @@ def _in_order(by_stage: Mapping[str, list[ChangeOnHosts]], titles: Mapping[str, 
 
     A stage without a title keeps its position. The run has added such a stage itself, as when a server joins.
     """
-    known = (stage for stage in titles if stage in by_stage)
-    stages = [next(known) if stage in titles else stage for stage in by_stage]
+    titled_stages = (stage for stage in titles if stage in by_stage)
+    stages = [next(titled_stages) if stage in titles else stage for stage in by_stage]
     return {stage: by_stage[stage] for stage in stages}
 
 

@@ -29,15 +29,15 @@ def watch(
     With `quiet`, or with JSON or YAML output, standard output is reserved for the result. Progress then goes to
     standard error, and only if that is a terminal.
     """
-    aside = quiet or bool(screen.hidden_by)
-    stream = sys.stderr if aside else screen.stream
-    if lively(stream) and (aside or not options.verbose):
+    uses_stderr = quiet or bool(screen.hidden_by)
+    stream = sys.stderr if uses_stderr else screen.stream
+    if lively(stream) and (uses_stderr or not options.verbose):
         from mesosctl.cli.output.live import Board, live
 
         board = Board(title, hosts, [stage.name for stage in stages])
         with live(board, stream):
             yield board
-    elif aside:
+    elif uses_stderr:
         yield Silent()
     elif options.verbose:
         yield VerboseLog()

@@ -26,7 +26,8 @@ ON_THE_HOST = "ssh-keygen -l -f /etc/ssh/ssh_host_{algorithm}_key.pub"
 def show(plan: TrustPlan) -> None:
     """Print a table of the servers' keys, followed by any problems and warnings."""
     rows = [("HOST", "ADDRESS", "TYPE", "FINGERPRINT", "STATE"), *map(_row, plan.decisions)]
-    if sum(max(map(len, column)) + len(GAP) for column in zip(*rows, strict=True)) > width():
+    table_width = sum(max(map(len, column)) + len(GAP) for column in zip(*rows, strict=True))
+    if table_width > width():
         rows = [(host, state, fingerprint) for host, _, _, fingerprint, state in rows]
     table(rows)
 
@@ -44,9 +45,9 @@ def confirm(plan: TrustPlan) -> None:
     questions.require_operator("compare them, then use --yes")
     keys = [decision.server.key for decision in plan.unconfirmed if decision.server.key]
     commands = dict.fromkeys(ON_THE_HOST.format(algorithm=_algorithm(key.type)) for key in keys)
-    how = "\n  ".join(["\nOn its console, a host prints its fingerprint with:", *commands])
+    instructions = "\n  ".join(["\nOn its console, a host prints its fingerprint with:", *commands])
     question = f"Are these {len(keys)} fingerprints correct?" if len(keys) > 1 else "Is this fingerprint correct?"
-    questions.confirm(question, preface=how, declined="no key was stored")
+    questions.confirm(question, preface=instructions, declined="no key was stored")
 
 
 def _algorithm(key_type: str) -> str:

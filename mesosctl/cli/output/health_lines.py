@@ -20,14 +20,14 @@ def app_lines(status: ClusterStatus) -> Iterator[str]:
     """Yield a line that counts the apps and pods in trouble, and then a line for each, the failing ones first."""
     apps = sorted(status.troubled, key=lambda app: (TROUBLED.index(app.status), app.id))
     if apps:
-        counts = {word: sum(app.status == word for app in apps) for word in TROUBLED}
-        yield f"Apps: {', '.join(f'{count} {word}' for word, count in counts.items() if count)}"
+        counts = {status_word: sum(app.status == status_word for app in apps) for status_word in TROUBLED}
+        yield f"Apps: {', '.join(f'{count} {status_word}' for status_word, count in counts.items() if count)}"
 
     for app in apps[:MOST_APPS]:
-        word = click.style(app.status, fg="yellow" if app.status == "waiting" else "red")
+        status_word = click.style(app.status, fg="yellow" if app.status == "waiting" else "red")
         name = f"{app.id} (pod)" if app.kind == "pod" else app.id
         running = f"{app.instances.running_or_old} of {app.instances.desired} running"
-        yield f"  {name} is {word}, {running}: {app.message}"
+        yield f"  {name} is {status_word}, {running}: {app.message}"
     if len(apps) > MOST_APPS:
         yield f"  and {len(apps) - MOST_APPS} more; --output json lists all"
 

@@ -69,8 +69,8 @@ class Board:
     def stage_started(self, stage: str, hosts: list[str]) -> None:
         """Give a stage that was not announced a column, after those of the stages that have begun."""
         if stage not in self.stages:
-            begun = sum(any(name in row.cells for row in self.rows.values()) for name in self.stages)
-            self.stages = [*self.stages[:begun], stage, *self.stages[begun:]]
+            begun_count = sum(any(name in row.cells for row in self.rows.values()) for name in self.stages)
+            self.stages = [*self.stages[:begun_count], stage, *self.stages[begun_count:]]
 
     def host_started(self, host: str, stage: str) -> None:
         row = self.rows[host]
@@ -102,20 +102,20 @@ def live(board: Board, stream: TextIO) -> Iterator[None]:
     """
     console = Console(file=stream)
     view = LiveView(board, console)
-    shown = ExitStack()
+    active_table = ExitStack()
 
     def show() -> None:
         # Create a new Live each time. One that is restarted would erase as many lines as it had drawn before.
         table = Live(get_renderable=view.draw, console=console, refresh_per_second=PER_SECOND, transient=True)
-        shown.enter_context(table)
+        active_table.enter_context(table)
 
     @contextmanager
     def hidden() -> Iterator[None]:
-        shown.close()
+        active_table.close()
         yield
         show()
 
-    with shown, keyboard.pausing(hidden):
+    with active_table, keyboard.pausing(hidden):
         show()
         yield
 
@@ -193,9 +193,9 @@ class LiveView:
 
         for stage in self._board.stages:
             cells = [cell for row in rows.values() if (cell := row.cells.get(stage))]
-            dropped = sum(row.failure is not None and stage not in row.cells for row in rows.values())
+            failed_earlier = sum(row.failure is not None and stage not in row.cells for row in rows.values())
             counts = (
-                (len(rows) - len(cells) - dropped, "bright_black"),
+                (len(rows) - len(cells) - failed_earlier, "bright_black"),
                 (sum(not cell.done for cell in cells), "cyan"),
                 (sum(cell.done and not cell.failed for cell in cells), "green"),
                 (sum(cell.changes > 0 for cell in cells), "yellow"),
@@ -208,12 +208,13 @@ class LiveView:
 
     def _slowest(self, rows: dict[str, HostRow], room: int) -> Iterator[Text]:
         """Yield a line for each of the hosts that have been in their stage longest, at most `room` of them."""
-        at_work = [
-            (cell.begun, name, stage, row)
-            for name, row in rows.items()
-            for stage, cell in list(row.cells.items())
-            if not cell.done
-        ]
+        at_work: list[tuple[float, str, str, HostRow]] = []
+        for name, row in rows.items():
+            # Copy the cells, because a worker thread may add one meanwhile.
+            for stage, cell in list(row.cells.items()):
+                if not cell.done:
+                    at_work.append((cell.begun, name, stage, row))
+
         for begun, name, stage, row in sorted(at_work, key=lambda item: item[0])[: max(room, 0)]:
             text = Text(f"{name}  {stage}  {clock(time.monotonic() - begun)}  ", no_wrap=True, overflow="ellipsis")
             yield text.append(row.step, style="cyan")

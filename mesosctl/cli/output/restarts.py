@@ -16,19 +16,19 @@ def lines(dry_runs: Sequence[Report]) -> Iterator[str]:
     """Yield a line for each service that will restart, and for each note from the hosts, such as a postponed
     restart.
     """
-    restarting: dict[str, list[str]] = defaultdict(list)
-    noted: dict[str, list[str]] = defaultdict(list)
+    hosts_by_service: dict[str, list[str]] = defaultdict(list)
+    hosts_by_note: dict[str, list[str]] = defaultdict(list)
     for report in dry_runs:
         for host, result in report.results():
             if Action.RESTART in result.actions:
-                restarting[result.subject].append(host)
-        for host, of_host in report.hosts.items():
-            for note in of_host.notes:
-                noted[note].append(host)
+                hosts_by_service[result.subject].append(host)
+        for host, host_report in report.hosts.items():
+            for note in host_report.notes:
+                hosts_by_note[note].append(host)
 
-    for service, hosts in restarting.items():
+    for service, hosts in hosts_by_service.items():
         yield f"{service} will restart on {_listed(hosts)}"
-    for note, hosts in noted.items():
+    for note, hosts in hosts_by_note.items():
         yield f"{_listed(hosts)}: {note}"
 
 

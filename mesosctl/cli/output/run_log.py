@@ -116,7 +116,7 @@ class StageLog:
             log_line(fitted(f"  {line}"))
 
 
-def _folded(changes: Mapping[Result, set[str]], place_of: Callable[[set[str]], str]) -> Iterator[str]:
+def _folded(changes: Mapping[Result, set[str]], format_hosts: Callable[[set[str]], str]) -> Iterator[str]:
     """Yield a line for each change, with its hosts. Many new files in one directory share a line.
 
     `changes` has the hosts of each change, and `format_hosts` turns those into a phrase such as `on h1`.
@@ -128,10 +128,10 @@ def _folded(changes: Mapping[Result, set[str]], place_of: Callable[[set[str]], s
         directory = posixpath.dirname(result.effects[0].target) if is_new_file else ""
         groups.setdefault((directory or result, frozenset(hosts)), []).append(result)
 
-    for (shared, _), results in groups.items():
-        place = place_of(changes[results[0]])
+    for (common_directory, _), results in groups.items():
+        place = format_hosts(changes[results[0]])
         if len(results) >= COUNTED_FROM:
-            yield f"created {len(results)} files in {shared} {place}"
+            yield f"created {len(results)} files in {common_directory} {place}"
         else:
             yield from (f"{phrase(result)} {place}" for result in results)
 

@@ -74,7 +74,9 @@ class SecretRollbackView(_SecretView[SecretRollbackPlan, SecretStatus]):
         self._show_outdated(outcome)
 
     def document(self, plan: SecretRollbackPlan | None, outcome: SecretStatus | None) -> Fields:
-        return self._fields(plan.secret) | {"outdated": list(outcome.outdated) if outcome else []} if plan else {}
+        if not plan:
+            return {}
+        return self._fields(plan.secret) | {"outdated": list(outcome.outdated) if outcome else []}
 
 
 class SecretRemovalView(_SecretView[SecretRemovalPlan, SecretStatus]):

@@ -62,8 +62,8 @@ def _table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
     A host that could not be queried, or that has no services, gets a row that says so.
     """
     name_width = max(4, *(len(host.host) for host in hosts)) + 2
-    width = max(12, *(len(service.name) for host in hosts for service in host.services), 0) + 2
-    head = f"{'HOST':<{name_width}}{'SERVICE':<{width}}{'STATE':<11}{'ENABLED':<9}{'SINCE':<14}"
+    service_width = max(12, *(len(service.name) for host in hosts for service in host.services), 0) + 2
+    head = f"{'HOST':<{name_width}}{'SERVICE':<{service_width}}{'STATE':<11}{'ENABLED':<9}{'SINCE':<14}"
     yield f"{head}{'MODE':<12}CLIENTS"
 
     for host in hosts:
@@ -71,14 +71,14 @@ def _table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
             state = click.style(f"{service.state:<11}", fg="green" if service.state == "active" else "red")
             enabled = click.style(f"{'yes' if service.enabled else 'no':<9}", fg=None if service.enabled else "red")
             since = "-" if service.seconds is None else duration(service.seconds)
-            line = f"{host.host:<{name_width}}{service.name:<{width}}{state}{enabled}{since:<14}"
+            line = f"{host.host:<{name_width}}{service.name:<{service_width}}{state}{enabled}{since:<14}"
             yield f"{line}{_mode(host, service.name)}{_restarts(service)}".rstrip()
 
         if host.failure:
             state = click.style("down", fg="red") if host.failure.cause in DOWN else click.style("unknown", fg="yellow")
-            yield f"{host.host:<{name_width}}{'':<{width}}{state}: {host.failure.cause}"
+            yield f"{host.host:<{name_width}}{'':<{service_width}}{state}: {host.failure.cause}"
         elif not host.services:
-            yield f"{host.host:<{name_width}}{'-':<{width}}up"
+            yield f"{host.host:<{name_width}}{'-':<{service_width}}up"
 
 
 def _restarts(service: ServiceState) -> str:
@@ -123,16 +123,16 @@ def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
     and how to reach the web UIs. The last line says whether the cluster is green.
     """
     yield ""
-    unasked = frozenset(host.host for host in status.hosts if host.failure)
-    unknown = {host.host for host in status.hosts if host.failure and host.failure.cause not in DOWN}
+    failed_hosts = frozenset(host.host for host in status.hosts if host.failure)
+    unknown_hosts = {host.host for host in status.hosts if host.failure and host.failure.cause not in DOWN}
     for component in COMPONENTS:
         if health := status.healths.get(component.probe.summary_key):
-            description = health.describe(unasked)
+            description = health.describe(failed_hosts)
             members = {host.name for host in cluster.with_role(component.role)}
             # If all of a component's hosts may be up but could not be queried, do not call it unhealthy.
-            if members and members <= unknown:
+            if members and members <= unknown_hosts:
                 description = Description("unknown", level="warning")
-            yield f"{component.probe.title}: {_description(description, unasked)}"
+            yield f"{component.probe.title}: {_description(description, failed_hosts)}"
 
     for problem in (*status.disasters, *status.unlisted, *work_causes.of_standstills(status)):
         first_line, *more_lines = problem.text.split("\n")
@@ -155,8 +155,8 @@ def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
 
     if not status.green:
         yield "Run mesosctl doctor to see the causes and how to fix them"
-    asked, listed = len(status.hosts), len(cluster.hosts)
-    scope = f" (only {asked} of {listed} hosts checked)" if asked < listed else ""
+    checked_count, host_count = len(status.hosts), len(cluster.hosts)
+    scope = f" (only {checked_count} of {host_count} hosts checked)" if checked_count < host_count else ""
     yield f"status {cluster.name}: {overall}{scope}"
 
 
@@ -172,13 +172,13 @@ def _tunnel_lines(cluster: Cluster, pages: Sequence[ForwardedPage]) -> Iterator[
 
     There is one command for each host through which the connections go.
     """
-    is_found_anyway = Path(os.environ.get(find.VARIABLE) or find.DEFAULT).resolve() == cluster.path.resolve()
-    inventory = [] if is_found_anyway else ["-i", str(cluster.path)]
+    is_default_inventory = Path(os.environ.get(find.VARIABLE) or find.DEFAULT).resolve() == cluster.path.resolve()
+    inventory = [] if is_default_inventory else ["-i", str(cluster.path)]
 
     for via in dict.fromkeys(page.via for page in pages):
-        own = [page for page in pages if page.via == via]
-        places = " and ".join(f"{page.title} at {page.url}" for page in own)
-        forwardings = [word for page in own for word in ("-L", page.forwarding)]
+        pages_via_host = [page for page in pages if page.via == via]
+        places = " and ".join(f"{page.title} at {page.url}" for page in pages_via_host)
+        forwardings = [word for page in pages_via_host for word in ("-L", page.forwarding)]
         yield f"To open {places} through SSH, keep this running:"
         yield COMMAND + shlex.join(["ssh", *inventory, via, "-N", *forwardings])
 
@@ -191,10 +191,10 @@ def login_lines(cluster: Cluster) -> Iterator[str]:
         yield f"Browsers trust the pages once you import {state.authorities}"
 
 
-def _description(description: Description, unasked: frozenset[str]) -> str:
+def _description(description: Description, failed_hosts: frozenset[str]) -> str:
     """Return the text of a component's line in the summary. `failed_hosts` are those that could not be queried."""
-    silent = [name for name in description.missing if name in unasked]
-    absent = [name for name in description.missing if name not in unasked]
+    silent = [name for name in description.missing if name in failed_hosts]
+    absent = [name for name in description.missing if name not in failed_hosts]
     parts = [click.style(description.verdict, fg=COLOURS[description.level], bold=True), *description.details]
     parts += [f"not participating: {host_list(absent, 60)}"] if absent else []
     parts += [f"did not respond: {host_list(silent, 60)}"] if silent else []

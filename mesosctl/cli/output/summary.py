@@ -149,20 +149,20 @@ def _headline(report: Report) -> str:
 
 def _counts(report: Report, width: int) -> list[str]:
     """Return a table that counts each host's results by status. Hosts with the same counts share a row."""
-    shown = [status for status in Status if report.count(status)]
+    statuses = [status for status in Status if report.count(status)]
     groups: dict[tuple[int, ...], list[str]] = {}
     for name, host in report.hosts.items():
-        groups.setdefault(tuple(host.count(status) for status in shown), []).append(name)
-    if not shown:
+        groups.setdefault(tuple(host.count(status) for status in statuses), []).append(name)
+    if not statuses:
         return []
 
-    table = ["", "".join(f"{status:>9}" for status in shown) + "  hosts"]
+    table = ["", "".join(f"{status:>9}" for status in statuses) + "  hosts"]
     for counts, hosts in groups.items():
         cells = (
             click.style(f"{count or '-':>9}", fg=COLOURS[status] if count else None)
-            for count, status in zip(counts, shown, strict=True)
+            for count, status in zip(counts, statuses, strict=True)
         )
-        table.append("".join(cells) + "  " + host_list(hosts, width - 9 * len(shown) - 2))
+        table.append("".join(cells) + "  " + host_list(hosts, width - 9 * len(statuses) - 2))
     return table
 
 
@@ -194,7 +194,8 @@ def _kinds_of_failures(report: Report, width: int) -> list[str]:
     text = [""] if groups else []
     for (cause, fix), members in groups.items():
         hosts = host_list([name for name, _ in members], width // 2)
-        message, *_ = members[0][1].message.splitlines() or [""]
+        _, first_failure = members[0]
+        message, *_ = first_failure.message.splitlines() or [""]
         text.append(_red(f"{hosts}: {cause}: ") + (message if len(members) == 1 else f"e.g. {message}"))
         text += [f"  → {line}" for line in fix.splitlines()]
     return text
@@ -213,16 +214,18 @@ def _stopped(report: Report, width: int) -> list[str]:
     """
     if not report.interrupted:
         return []
+
     groups: dict[str, list[str]] = {}
     for name, host in report.hosts.items():
-        if host.failure and host.failure.cause == "interrupted":
-            last = host.stages[-1] if host.stages else None
-            begun = (
-                next((result.resource for result in last.results if result.status is Status.SKIPPED), "")
-                if last
-                else ""
-            )
-            groups.setdefault(begun or (last.stage if last else "connecting"), []).append(name)
+        if not host.failure or host.failure.cause != "interrupted":
+            continue
+        step = "connecting"
+        if host.stages:
+            last_stage = host.stages[-1]
+            skipped = (result.resource for result in last_stage.results if result.status is Status.SKIPPED)
+            step = next(skipped, "") or last_stage.stage
+        groups.setdefault(step, []).append(name)
+
     rows = [f"  {host_list(hosts, width // 2)}: {step}" for step, hosts in groups.items()]
     return [
         "",
@@ -249,5 +252,5 @@ def _cut(text: list[str], room: int) -> list[str]:
     """Shorten the text to at most `room` lines. If any are dropped, the last line says how many."""
     if len(text) <= room:
         return text
-    left = len(text) - room + 1
-    return [*text[: room - 1], f"… {left} more lines; --output json has all of them"]
+    dropped_count = len(text) - room + 1
+    return [*text[: room - 1], f"… {dropped_count} more lines; --output json has all of them"]

@@ -26,14 +26,14 @@ def meter(title: str, expected: int | None) -> Iterator[Callable[[int], None]]:
     implements `Meter` of `operations/storage/volume_data.py`.
     """
     is_terminal = sys.stderr.isatty()
-    began = shown = time.monotonic()
+    began = last_shown_at = time.monotonic()
 
     def show(size: int) -> None:
-        nonlocal shown
+        nonlocal last_shown_at
         now = time.monotonic()
-        if now - shown < (REDRAW_SECONDS if is_terminal else LINE_SECONDS):
+        if now - last_shown_at < (REDRAW_SECONDS if is_terminal else LINE_SECONDS):
             return
-        shown = now
+        last_shown_at = now
 
         total = f" of about {byte_size(expected)}" if expected else ""
         line = printable(f"  {title}: {byte_size(size)}{total}, {byte_size(round(size / (now - began)))}/s")

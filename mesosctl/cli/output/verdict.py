@@ -36,7 +36,8 @@ def show_consequences(verdict: Verdict, id: str, *, dry_run: bool) -> None:
 
 def show_warnings(verdict: Verdict, accepted: Collection[str] = ()) -> None:
     """Print the verdict's warnings, and the probable mistakes whose codes the user has `accepted`."""
-    for finding in (*(mistake for mistake in verdict.mistakes if mistake.code in accepted), *verdict.warnings):
+    accepted_mistakes = [mistake for mistake in verdict.mistakes if mistake.code in accepted]
+    for finding in (*accepted_mistakes, *verdict.warnings):
         text = ": ".join(filter(None, ("warning", finding.id, finding_text(finding))))
         echo(f"{text}; {finding.fix}" if finding.fix else text, escape=True, colour="yellow", err=True)
 
