@@ -1,4 +1,4 @@
-"""What an operation has changed so far."""
+"""The record of what an operation, which is one command's change to a cluster, has changed so far."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from mesosctl.model.report import Report, Status
 
 @dataclass(slots=True)
 class ChangeLog:
-    """The changes of one operation. Its `ClusterWriter` adds to the log, and the runner reads it.
+    """The changes of one operation. Its `ClusterWriter` adds to the log, and `operations/runner.py` reads it.
 
-    The runner writes the audit record from it, and learns from it whether "nothing was changed" is still true.
+    The runner writes the audit record from the log, and uses it to tell whether "nothing was changed" is still true.
     """
 
     reports: list[Report] = field(default_factory=list)

@@ -1,4 +1,7 @@
-"""How an operation talks to whoever started it."""
+"""The interface through which an operation reports progress to the operator, and asks for confirmation.
+
+Operations never print. They call these methods on `context.events`.
+"""
 
 from __future__ import annotations
 
@@ -19,11 +22,14 @@ class Events:
     def watch(
         self, title: str, hosts: Sequence[str], stages: Sequence[Stage], *, quiet: bool
     ) -> AbstractContextManager[ReportListener]:
-        """Open a listener for the progress of one run. `quiet` is for a run whose result matters more than that."""
+        """Return a context manager with a listener for the progress of one run over these hosts.
+
+        `quiet` is set for a run whose progress matters less than its result.
+        """
         return nullcontext(Silent())
 
     def ran(self, report: Report, *, writes: bool) -> None:
-        """Receive the report of a run of steps that has ended."""
+        """Receive the report of a run of steps that has ended. `writes` is whether the run could change hosts."""
 
     def say(self, text: str) -> None:
         """Report progress."""

@@ -1,6 +1,8 @@
-"""Runs the safety checks before a run of steps: selects those that protect its stages, and gathers what they need.
+"""Runs the safety checks before mesosctl applies steps to hosts.
 
-The checks themselves are in `tasks/safety_checks`. `workflow.check_and_prepare` calls this module for every run.
+A safety check refuses a run that would lose data or cannot work. The checks themselves are in `tasks/safety_checks`.
+This module selects those that protect the stages of the run, gathers the facts that they need, and raises an error for
+their findings. `workflow.check_and_prepare` calls it for every run.
 """
 
 from __future__ import annotations
@@ -30,9 +32,9 @@ if TYPE_CHECKING:
 
 @frozen(kw_only=True)
 class GateVerdict:
-    """What the safety checks have found.
+    """The result of the safety checks.
 
-    It is kept because the check of a plan, its dry run and its first real run usually ask the same question.
+    It is cached, because the check of a plan, its dry run and its first real run usually have the same inputs.
     """
 
     inputs: Sequence[object]
@@ -63,10 +65,11 @@ def check_run(
     source: BundleSource | None,
     earlier: GateVerdict | None,
 ) -> GateVerdict:
-    """Return the verdict of the safety checks. Raises RefusedError for its problems, unless they are `accepted`.
+    """Run the safety checks of these steps, and return their result.
 
-    `servers` are the cluster's servers outside the run, and `source` is the offline bundle, if there is one. No host is
-    asked for anything that the operation's survey still has. An `earlier` verdict is reused if nothing has changed.
+    Raises RefusedError if they find problems that are not `accepted`. `servers` are the cluster's servers outside the
+    run, and `source` is the offline bundle, if there is one. Facts that the operation has already gathered are reused
+    while they are current, and so is an `earlier` result if no input has changed.
     """
     checks = select_checks(steps, revert=revert)
     run.gather()

@@ -1,4 +1,8 @@
-"""Hooks make the changes that need several restarts in an order of their own, between the stages of a run."""
+"""Hooks, which make the changes that need several restarts in an order of their own.
+
+A run such as `bootstrap` takes all hosts through a series of stages, and calls each hook before every stage. There are
+three hooks: one changes ZooKeeper's members, one turns its TLS on or off, and one changes Marathon's principal.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +20,7 @@ from mesosctl.tasks import Stage
 from mesosctl.tasks.zookeeper import members, tls
 
 CONFIGURE = "configure"
+"""The name of the stage that writes the configuration of ZooKeeper, Mesos and Marathon."""
 
 
 @dataclass
@@ -54,7 +59,8 @@ class ZooKeeperMembers(Hook):
 class ZooKeeperTls(Hook):
     """Takes ZooKeeper's servers through the phases of turning TLS on or off.
 
-    The servers must offer TLS before their clients use it, and until those have stopped using it.
+    The servers must offer TLS before their clients begin to use it, and keep offering it until the clients have
+    stopped.
     """
 
     def before(self, stage: Stage, cluster: Cluster) -> Cluster | None:
@@ -79,8 +85,8 @@ class ZooKeeperTls(Hook):
     def _list_phases(self, cluster: Cluster) -> list[TlsPhase]:
         """Return the phases that the servers have to go through in this run.
 
-        Only a whole bootstrap that reaches all servers has any: a server that missed two phases could not rejoin, and
-        a rollback could not undo those of an upgrade.
+        The list is empty unless the run is a whole bootstrap that reaches all servers. A server that missed two phases
+        could not rejoin, and a rollback could not undo phases that an upgrade went through.
         """
         run = self.run
         is_whole = set(tasks.STAGES) <= {step.stage for step in self.steps} and len(run.hosts) == len(cluster.hosts)

@@ -1,4 +1,4 @@
-"""Asks the servers for the cluster's users, for commands that gather no facts otherwise."""
+"""Asks the servers which users can log in to the cluster, for commands that do not otherwise contact the hosts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The interface of an operation that writes only to the control machine, and so needs no facts and no safety checks."""
+"""The base class of operations that write only to the control machine, where mesosctl runs.
+
+Such an operation, for example `bundle create`, needs no facts from the hosts and no safety checks.
+"""
 
 from __future__ import annotations
 
@@ -12,8 +15,10 @@ from mesosctl.operations.runner import Performed
 
 
 class LocalOperation(ABC, Generic[P, R]):
+    """An operation that changes no host. `P` is the type of its plan, and `R` that of its outcome."""
+
     def scope(self, *, dry_run: bool) -> AbstractContextManager[None]:
-        """Return what is held from the plan to the end, such as a lock."""
+        """Return a context manager that stays open from the plan to the end, for example to hold a lock."""
         return nullcontext()
 
     @abstractmethod
@@ -25,12 +30,15 @@ class LocalOperation(ABC, Generic[P, R]):
         """Carry out the plan. Raises MesosctlError."""
 
     def leave_unchanged(self) -> None:
-        """End a real run that has found nothing to do."""
+        """Called instead of `apply` if this is no dry run and the plan has nothing to do."""
 
     def perform(
         self, *, dry_run: bool, show: Callable[[P], None], ask: Callable[[str], None] | None
     ) -> Performed[P, R]:
-        """Plan, show, ask and apply. `ask` raises unless the operator agrees; None stands for --yes."""
+        """Make the plan, show it, ask for confirmation and apply it. Returns the plan, and the outcome if there is one.
+
+        `ask` raises unless the operator agrees. It is None with `--yes`.
+        """
         with self.scope(dry_run=dry_run):
             plan = self.plan()
             show(plan)

@@ -1,6 +1,9 @@
-"""Compares an operation's inventory with the members in the cluster record, and asks the members that it lacks.
+"""Checks an operation's inventory against the hosts that the cluster is known to have.
 
-Deleting a host from the inventory must not cut off running tasks, and one machine must not be listed as two hosts.
+The servers keep a "cluster record", which lists the cluster's hosts, its "members". Each is known by its "entry", the
+text with which the inventory lists it. The runner uses this module to refuse two mistakes: deleting a host from the
+inventory while it still matters, for example because it runs tasks, and listing one machine as two hosts. To find out,
+it may contact members that the inventory no longer lists.
 """
 
 from __future__ import annotations
@@ -25,9 +28,9 @@ from mesosctl.tasks.safety_checks import machines, membership
 
 
 def find_refusals(context: ClusterReader, leaving: Collection[str], *, configures: bool) -> list[Problem]:
-    """Return a refusal for each member that the inventory must not drop, or each machine that it mistakes for another.
+    """Return refusals for the members that the inventory must not drop, or for machines that it confuses.
 
-    `leaving` are the hosts that the operation itself gives up. `configures` is whether it gives hosts their roles.
+    `leaving` are the hosts that the operation itself removes. `configures` is whether it gives hosts their roles.
     """
     cluster = context.cluster
     if configures and (mistaken := _find_mistaken_machines(context)):
@@ -51,7 +54,7 @@ def find_refusals(context: ClusterReader, leaving: Collection[str], *, configure
 
 
 def announce_changes(context: ClusterReader, leaving: Collection[str]) -> None:
-    """Print which members a run drops, and which addresses it has found."""
+    """Print which members the run will drop, and which addresses it has found for the hosts."""
     _announce_addresses(context)
     unlisted = members.find_unlisted(context.cluster, context.facts)
     if dropped := [member.name for member in unlisted if member.name not in leaving]:
@@ -84,10 +87,10 @@ def _announce_addresses(context: ClusterReader) -> None:
 
 
 def relist_members(cluster: Cluster, record: Record, name: str) -> tuple[bytes, list[Member]] | None:
-    """Return the inventory's text with the members that were deleted from it, and those members.
+    """Return the inventory's text with the members that were deleted from it added again, and those members.
 
-    Returns None unless the host `name` is one of them. All of them come back, because hosts leave one at a time.
-    Raises RefusedError.
+    Returns None unless the host `name` is one of them. All of them are added, because hosts have to leave one at a
+    time. Raises RefusedError.
     """
     cluster = replace(cluster, record=record)
     unlisted = [member for member in members.find_unlisted(cluster, {}) if not _is_half_removed(cluster, member)]
@@ -105,7 +108,7 @@ def relist_members(cluster: Cluster, record: Record, name: str) -> tuple[bytes, 
 def _find_mistaken_machines(context: ClusterReader) -> list[Problem]:
     """Return a refusal for each machine that is listed twice, or that the record knows under another entry.
 
-    Hosts outside the survey are asked only if they may be the same machine as another.
+    Hosts whose facts the operation has not gathered are contacted only if they may be the same machine as another.
     """
     cluster, facts = context.cluster, dict(context.facts)
     facts |= _gather_facts(context, _list_possible_doubles(context))
@@ -127,9 +130,10 @@ def _find_mistaken_machines(context: ClusterReader) -> list[Problem]:
 
 
 def _list_possible_doubles(context: ClusterReader) -> list[Host]:
-    """Return the hosts outside the survey that may be the same machine as another.
+    """Return the hosts that have not been contacted yet, and may be the same machine as another host.
 
-    These are the members whose address a new host has stored as its own, and new hosts while a member is missing.
+    A member is suspect if a new host has stored that member's address as its own. All new hosts are suspect if a member
+    is missing from the inventory.
     """
     cluster, facts = context.cluster, context.facts
     recorded = cluster.record.roles if cluster.record else {}
@@ -148,11 +152,11 @@ def _is_half_removed(cluster: Cluster, member: Member) -> bool:
 
 
 def _gather_facts(context: ClusterReader, hosts: Sequence[Host]) -> dict[str, Facts]:
-    """Return the facts of those hosts that answer, without adding them to the survey."""
+    """Return the facts of those hosts that answer, without adding them to the operation's own facts."""
     if not hosts:
         return {}
 
-    # A transport of its own: another machine may have taken the name of one of these hosts.
+    # Use separate connections, because another machine may have taken the name of one of these hosts.
     with context.on(*hosts).open_run(transport=context.connect(context.cluster)) as run:
         run.gather()
     return run.facts

@@ -1,7 +1,7 @@
-"""What operations require of a cluster before they begin.
+"""The conditions that operations require of a cluster before they make a plan.
 
-A precondition examines the survey, and raises MesosctlError if the cluster does not satisfy it. A function here either
-is one, or returns one for its arguments.
+A precondition examines the facts that were gathered from the hosts, and raises MesosctlError if the cluster does not
+satisfy it. Each public function here either is a precondition, or returns one for its arguments.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ def require_reachable(*roles: Role) -> Precondition:
 
 
 def require_spare_voter(context: ClusterReader) -> None:
-    """Raise RefusedError if a running service that votes would lose its quorum while one of its members restarts."""
+    """Raise RefusedError if ZooKeeper or another service with a quorum would lose it while one member restarts."""
     voting = {stage.quorum_role for stage in STAGES}
     refusals = []
     for component in (candidate for candidate in COMPONENTS if candidate.role in voting):
@@ -83,13 +83,13 @@ def require_quorum_without(leaving: str) -> Precondition:
 
 
 def require_intact_data(context: ClusterReader) -> None:
-    """Raise RefusedError if ZooKeeper has lost the state of the Marathon whose tasks run, unless that is accepted."""
+    """Raise RefusedError if Marathon's tasks run but ZooKeeper has lost its state, unless the operator accepts that."""
     if loss := disasters.lost_data(context.cluster, context.facts):
         refuse([replace(loss, may_be_accepted=True)], context.accepted)
 
 
 def require_no_disaster(context: ClusterReader) -> None:
-    """Raise RefusedError if ZooKeeper has lost its data or its quorum: services would be waited for in vain."""
+    """Raise RefusedError if ZooKeeper has lost its data or its quorum, so that no service could become ready."""
     diagnosed = disasters.diagnose(context.cluster, context.facts, context.unreachable)
     refuse(diagnosed)
 

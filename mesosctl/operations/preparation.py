@@ -1,7 +1,7 @@
-"""Prepares a resolved cluster for one run: adds keys and software, and holds back changes that must come in phases.
+"""Completes the description of a cluster with what one run needs in order to install it.
 
-This happens after the safety checks, because it may generate keys and download software. Operations and the Ansible
-roles both use it.
+It adds keys and software, and holds back changes that must be made in phases. This happens after the safety checks,
+because it may generate keys and download software. Operations and the Ansible roles both use it.
 """
 
 from __future__ import annotations
@@ -24,11 +24,12 @@ _CONFIGURED = frozenset({"zookeeper", "mesos", "marathon"})
 def prepare_cluster_for_run(
     survey: SurveyedRun, components: Collection[str], *, store: bool, makes_ssh_keys: bool = True
 ) -> Cluster:
-    """Return the surveyed cluster with the keys and the software that it takes to install these components.
+    """Return the cluster with the keys and the software that are needed to install these components.
 
-    The safety checks must have passed. With `store`, whatever is generated is saved on the control machine before any
-    host gets it, so that an interrupted run loses no secret. A dry run does not set it. Without `makes_ssh_keys`, the
-    SSH keys that the cluster already has are installed.
+    `survey` has the cluster and the hosts' facts as the safety checks saw them, and those checks must have passed. With
+    `store`, whatever is generated is saved on the control machine before any host gets it, so that an interrupted run
+    loses no secret. A dry run does not set it. Without `makes_ssh_keys`, only the SSH keys that the cluster already has
+    are installed.
     """
     cluster, facts = survey.cluster, survey.all_facts
     configures = not _CONFIGURED.isdisjoint(components)

@@ -1,4 +1,8 @@
-"""Tests the proxy before an operation writes its settings, because a wrong password would cut every tool off."""
+"""Tests the HTTP proxy from the hosts before an operation writes new proxy settings to them.
+
+A wrong password or address would cut every tool on the hosts off from the internet. A "trial" is the result of one
+host's test of one proxy address.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +24,11 @@ Finding = TypeVar("Finding", ProxyTrial, ProxyOverride)
 
 
 def try_changed_settings(context: ClusterReader, *, command: str = "", always: bool = False) -> None:
-    """Test the declared proxy if any selected host has other settings, or `always`. Raises RefusedError if it fails.
+    """Test the inventory's proxy if any selected host has other settings now, or if `always` is set.
 
-    The runner does this for every operation that writes the settings. A refusal names the `--accept` of `command`.
+    Raises RefusedError if the proxy rejects the credentials, or if it is unreachable while the present one works. Other
+    findings are printed as warnings. The runner calls this for every operation that writes the settings. A refusal
+    recommends the `--accept` option of `command`.
     """
     if not context.cluster.proxy.configured:
         return
@@ -37,12 +43,14 @@ def try_changed_settings(context: ClusterReader, *, command: str = "", always: b
     with context.on(*reached).open_run() as run:
         trials = proxy_trial.gather(run)
 
-    # New exceptions alone cut no host off, and an expired password must not keep a host from leaving.
+    # If only the hosts that bypass the proxy change, nothing is refused. That cuts no host off, and an expired password
+    # must not keep a host from being removed.
     if always or previous:
         problems = list(_find_unusable(trials))
         is_dead = any(problem.id == UNREACHABLE for problem in problems)
         if is_dead and not any(_is_usable(context.on(*hosts), proxy) for proxy, hosts in previous.items()):
-            problems = [problem for problem in problems if problem.id != UNREACHABLE]  # nothing would get worse
+            # No present proxy works either, so nothing would get worse.
+            problems = [problem for problem in problems if problem.id != UNREACHABLE]
         refuse(problems, context.accepted, command=command)
 
     for hosts, trial in group_by_finding(trials):
@@ -51,12 +59,15 @@ def try_changed_settings(context: ClusterReader, *, command: str = "", always: b
 
 
 def list_reached_hosts(context: ClusterReader) -> list[Host]:
-    """Return the selected hosts that have answered the survey."""
+    """Return the selected hosts whose facts could be gathered."""
     return [host for host in context.limit.hosts if host.name in context.facts]
 
 
 def find_previous_proxies(context: ClusterReader) -> dict[Proxy, list[Host]]:
-    """Return the proxies and credentials that the run would replace, with their hosts. A new host's proxy is empty."""
+    """Return the proxy settings that the run would replace, each with the hosts that have them.
+
+    Settings count if their addresses or credentials differ from the inventory's. A new host has an empty `Proxy`.
+    """
     declared = _extract_access(context.cluster.proxy)
     previous: dict[Proxy, list[Host]] = {}
     for host in list_reached_hosts(context):
@@ -67,7 +78,7 @@ def find_previous_proxies(context: ClusterReader) -> dict[Proxy, list[Host]]:
 
 
 def _extract_access(proxy: Proxy) -> tuple[str, ...]:
-    """Return the addresses and credentials to compare. That for ftp is left out, because Docker's file has none."""
+    """Return the addresses and credentials to compare. The ftp proxy is left out, because Docker's file has none."""
     return str(proxy.http).lower(), str(proxy.https).lower(), login(proxy)
 
 

@@ -1,6 +1,7 @@
 """Stores the next revision of the cluster record on the servers, before a run changes anything else.
 
-The record is what the servers remember about their cluster, such as its members. `tasks/record` decides its content.
+The record is what the servers remember about their cluster, such as its members. Every control machine (a machine on
+which mesosctl runs) learns it from them. `tasks/record` decides its content.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ STEP = Step(_IDENTITY, partial(resources_of, _IDENTITY))
 def next_revision(
     cluster: Cluster, facts: Mapping[str, Facts], components: Collection[str], *, write: bool
 ) -> Record | None:
-    """Return the record after a run that applies these components, or None if they do not concern it."""
+    """Return the record as it will be after a run that applies these components, or None if they do not affect it."""
     if not cluster.record:
         return None
 
@@ -55,9 +56,10 @@ def configures(components: Collection[str]) -> bool:
 def store_next_revision(
     run: ApplyingRun, cluster: Cluster, facts: Mapping[str, Facts], components: Collection[str], mode: Mode
 ) -> Cluster:
-    """Store the next revision on all servers that have `facts`, also outside the run. Returns the cluster with it.
+    """Store the next revision on all servers that have `facts`, and return the cluster with that revision.
 
-    Raises MesosctlError if servers answer and none stores it: other control machines would undo the run's changes.
+    This includes servers that are not part of the run. Raises MesosctlError if servers answer but none stores it,
+    because other control machines would then undo the run's changes.
     """
     servers = [host for host in identity.servers(cluster) if host.name in facts]
     record = next_revision(cluster, facts, components, write=mode.write) if servers else None

@@ -1,4 +1,7 @@
-"""Turns the findings of the safety checks into the error that stops an operation."""
+"""Turns the findings of the safety checks into the error that stops an operation.
+
+A "refusal" is a `Problem` that stops an operation. The operator can override some of them with `--accept ID`.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,8 @@ class SafetyRefusal(RefusedError):
         return "\n".join(lines)
 
     def how_to_accept(self, refusal: Problem) -> str:
-        # Not a line to copy: it would lack the arguments, and without --limit it would accept more.
+        # This is deliberately not a whole command to copy. It would lack the operator's arguments, and without --limit
+        # it would accept the problem for more hosts.
         return f"add --accept {refusal.id} to `mesosctl {self._command}`"
 
 

@@ -1,4 +1,8 @@
-"""The survey: the facts that an operation has gathered, the connections that they came over, and when they expire."""
+"""Caches the facts that an operation has gathered from its hosts, and the SSH connections to them.
+
+That cache is called the "survey". An operation makes several "runs" over its hosts, to check, to try out and to apply
+its plan. They share the survey until a host may have changed.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +44,8 @@ class Survey:
     def gather(self, run: Run, *, unlocked: Collection[str]) -> None:
         """Add the facts of a new run's hosts, and keep its connections open until the survey expires.
 
-        A run with a lock also locks its hosts, except the `unlocked`. Raises RefusedError if somebody else has.
+        A run with a lock also locks its hosts, except those in `unlocked`. Raises RefusedError if somebody else holds
+        one of the locks.
         """
         self.expire()
         self._run = run
@@ -53,7 +58,7 @@ class Survey:
         return host in self.facts or host in self.unreachable
 
     def adopt_resolved_cluster(self, unresolved: Cluster, resolved: Cluster) -> None:
-        """Keep the survey valid for a cluster that was resolved with its facts."""
+        """Keep the survey valid after the cluster has been "resolved", that is, completed with the survey's facts."""
         if self._run and self._run.cluster == unresolved:
             self._run.cluster = resolved
 

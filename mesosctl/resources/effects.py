@@ -1,4 +1,8 @@
-"""Decodes the words with which a host's program reports a change: `create`, `start and enable`, `install a b` …"""
+"""Turns the words with which a host reports a change into `HostEffect`s, from which plans and logs are written.
+
+mesosctl changes a host with a shell program (see `program.py`). For each resource that differs, such as a file or a
+service, the program prints a few words: `create`, `start and enable`, `install a b`, and so on.
+"""
 
 from __future__ import annotations
 
@@ -19,22 +23,31 @@ from mesosctl.resources.types import (
 
 VERBS = frozenset(Verb)
 KINDS: dict[type[Resource], str] = {File: "file", Directory: "folder", Account: "user", Block: "block"}
+"""What a newly created resource of each type is called in `HostEffect.adds`."""
 
 
 def effects(resource: Resource, words: str) -> tuple[HostEffect, ...]:
-    """What happens to the resource. Words that are not known here are kept, and never count as an addition."""
+    """Return the effects that these words of the host's program describe for the resource.
+
+    Unknown words become one general change, which keeps their first line and never counts as an addition.
+    """
     if not words:
         return ()
+
+    # Bare verbs, such as "create" or "start and enable".
     clauses = words.split(" and ")
     if words in (Verb.CREATE, Verb.ADD):
         return (HostEffect(Verb(words), _name(resource), adds=KINDS.get(type(resource), "")),)
     if VERBS.issuperset(clauses):
         return (*(HostEffect(Verb(verb)) for verb in clauses[:-1]), HostEffect(Verb(clauses[-1]), _name(resource)))
+
+    # Verbs with package names, such as "install a b".
     parts = [clause.partition(" ") for clause in clauses]
     if isinstance(resource, Packages) and all(verb in VERBS for verb, _, _ in parts):
         return tuple(
             HostEffect(Verb(verb), names, adds="package" if verb == Verb.INSTALL else "") for verb, _, names in parts
         )
+
     if isinstance(resource, Link) and words == f"link to {resource.target}":
         return (HostEffect(Verb.LINK, f"{resource.path} to {resource.target}"),)
     if words == "put the original back":
@@ -43,7 +56,7 @@ def effects(resource: Resource, words: str) -> tuple[HostEffect, ...]:
 
 
 def _name(resource: Resource) -> str:
-    """Without its kind, where the name and the verb give that away."""
+    """Return what a message calls the resource. Its kind is left out if the name and the verb make it obvious."""
     if isinstance(resource, File | FileReverted | Archive):
         return resource.path
     return resource.name if isinstance(resource, Service | ServiceRemoved) else resource.id

@@ -1,9 +1,12 @@
-"""Turns resources into one POSIX-sh program; `mesosctl.resources.reader` makes results of the lines it prints.
+"""Compiles a list of resources (files, packages, services …) into one POSIX sh program for a host.
 
-The program is what it needs of the prelude (`prelude.sh` and the other `*.sh` here) and one call for each resource
-inside `main() { … }; main </dev/null; exit`, so that a transfer that is cut off runs nothing. All files and
-directories are checked with one `sha256sum` and one `stat`, and all packages with one query; only differences cost
-further processes. The tables at the top of `reader.py` list the lines that a program prints.
+The program checks each resource, and changes it unless this is a dry run. It prints a line for each, which `reader.py`
+parses and documents. The shell functions that do the work are in the `*.sh` files of this folder, which together are
+called the "prelude". A program consists of the prelude functions that it needs, and one call for each resource.
+
+The calls are wrapped in `main() { … }; main </dev/null; exit`, so that a program whose transfer is cut off runs
+nothing. All files and directories are checked with one `sha256sum` and one `stat`, and all packages with one query.
+Only differences cost further processes.
 """
 
 from __future__ import annotations
@@ -60,32 +63,37 @@ _FUNCTIONS = re.compile(r"((?:^\w+\(\) \{(?: .*|\n(?:.*\n)*?\})\n)+)", re.MULTIL
 _WORD = re.compile(r"(?<![\w$./-])[a-z_]+(?![\w=./\\-])")
 """A word that can be a command, unlike a variable or a part of a path."""
 _PLAIN_CHECK = re.compile(r"(\[|grep -qs?|cmp -s)( '[^']*'| [\w./:=!\]-]+)+( 2>/dev/null)?")
-"""One silent command with literal arguments."""
+"""A check that is one silent command with literal arguments, and so needs no subshell."""
 
 STATE_DIR = "/var/lib/mesosctl"
-"""The host's folder for everything that `reset` needs; S in the prelude."""
+"""The host's folder for everything that `reset` needs to undo changes. The prelude calls it `$S`."""
 
 SAFE_PATH = re.compile(r"/[A-Za-z0-9_.,:@%+=/~-]*")
-"""Paths are used unquoted in lists of the program; any other path is an error of the caller."""
+"""The paths that are allowed. The program uses them unquoted in lists, so any other path is the caller's error."""
 
 
 @frozen(kw_only=True)
 class Mode:
-    """The mode of a program: dry run or apply, forwards or backwards."""
+    """The mode of a program: whether it changes the host or is a dry run, and whether it applies or undoes."""
 
     write: bool
-    """False: only look, and report what would change."""
+    """If False, the program only reports what it would change."""
     revert: bool = False
     """Undo the resources instead of applying them."""
     diff: bool = False
-    """Send old content, so that diffs can be made."""
+    """Print the old content of files, so that diffs can be made."""
     only_restarts: bool = False
-    """A dry run that only has to tell which services would restart, and what the members of a voting service are.
-    Others may be reported as up to date."""
+    """A dry run that only has to report which services would restart, and the state of services with a quorum.
+
+    It may report other resources as up to date.
+    """
     before_writing: bool = False
-    """A dry run that decides where to write. It also finds the services that a run would have to wait for."""
+    """A dry run that decides on which hosts to write. It also finds the services that a run would have to wait for."""
     asks_members: bool = True
-    """Whether a dry run asks voting services for their state. One that orders restarts must, or all go at once."""
+    """Whether a dry run asks services with a quorum, such as ZooKeeper, whether they lead or follow.
+
+    A dry run from which restarts are ordered must ask, or all members would restart at once.
+    """
 
 
 PLAN = Mode(write=False, diff=True)
@@ -97,9 +105,9 @@ RESTARTS = Mode(write=False, only_restarts=True)
 class Lock:
     """The lock that a writing program takes or renews on its host.
 
-    `run` and `control_machine` identify the run and where it was started, `seconds` is how long the lock
-    lasts without being renewed, `owner` is what others are shown. `action` is what the host's log of changes calls
-    the run, and `client` is its process on that machine.
+    `run` is the id of the run, `control_machine` the machine on which it was started, and `client` its process id
+    there. `seconds` is how long the lock lasts without being renewed. `owner` is shown to others who find the host
+    locked, and `action` is the run's name in the host's log of changes.
     """
 
     run: str
@@ -109,7 +117,7 @@ class Lock:
     action: str = ""
     client: int = 0
     held: bool = False
-    """The run has this host's lock already. If the lock is gone, the program fails instead of taking it again."""
+    """Whether the run already holds this lock. If so and the lock is gone, the program fails instead of retaking it."""
 
 
 def compile_program(
@@ -122,11 +130,13 @@ def compile_program(
     unlock: bool = False,
     dirty: frozenset[str] = frozenset(),
 ) -> str:
-    """The program that checks or changes these resources of a host.
+    """Return the text of the program that checks, changes or undoes these resources on a host.
 
-    `step_timeout` is in seconds for one package or service step. `dirty` names services that earlier stages of a dry
-    run would restart. With `unlock` the lock is released when the program ends, also if it fails.
+    `nonce` is a random word with which the program begins each line of its output. `step_timeout` is the limit, in
+    seconds, for one package or service step. `dirty` lists the services that earlier stages of a dry run would restart.
+    With `unlock`, the lock is released when the program ends, even if it fails.
     """
+    # Set the variables that the prelude reads.
     body = [f"wants_diffs={int(mode.diff)} limit={step_timeout} dirty={_q(' '.join(sorted(dirty)))}\nopen_state\n"]
     if lock and mode.write:
         body.append(_log_words(resources, lock))
@@ -137,6 +147,7 @@ def compile_program(
         body.append("only_restarts=1\n")
     if mode.before_writing:
         body.append("before_writing=1\n")
+
     if mode.revert:
         body += _steps_back(resources)
     else:
@@ -145,7 +156,10 @@ def compile_program(
 
 
 def _for_checking(item: Resource, mode: Mode) -> Resource:
-    """The resource without what a dry run does not use. A proxy would also reach the checks of later stages."""
+    """Return the resource without the fields that a dry run does not use.
+
+    The proxy is among them, because its exported variables would also affect the checks of later stages.
+    """
     if isinstance(item, Command):
         return replace(item, apply="")
     if isinstance(item, Packages):
@@ -159,14 +173,17 @@ def _for_checking(item: Resource, mode: Mode) -> Resource:
 
 
 def _log_words(resources: Sequence[Resource], lock: Lock) -> str:
-    """The line for the run in the host's log of changes, and the name of each resource."""
+    """Return the shell variables for the host's log of changes: who makes this run, and the name of each resource."""
     by = "\t".join((lock.run, lock.owner, lock.action))
     return " ".join([f"by={_q(by)}", *(f"id_{index}={_q(item.id)}" for index, item in enumerate(resources))]) + "\n"
 
 
 def assemble(body: Sequence[str], *, nonce: str, write: bool, lock: Lock | None = None, unlock: bool = False) -> str:
-    """Assemble a whole program from some steps: the prelude before them, the host's lock around them, and the line
-    `NONCE end` at the end of the output."""
+    """Return a whole program for the shell code in `body`.
+
+    It begins with the prelude functions that the code calls, takes the host's lock if one is given, and ends its output
+    with the line `NONCE end`.
+    """
     parts = ["main() {\n", f"n={nonce} w={int(write)}\n"]
     if lock:
         words = (lock.run, lock.control_machine, lock.seconds, lock.owner, lock.client, lock.action, int(lock.held))
@@ -177,18 +194,18 @@ def assemble(body: Sequence[str], *, nonce: str, write: bool, lock: Lock | None 
 
 
 def without_comments(script: str) -> str:
-    """A script without its blank lines and comment lines. No quoted text in it may have such lines."""
+    """Return a script without its blank lines and comment lines. No quoted text in it may contain such lines."""
     return re.sub(r"(?m)^[ \t]*(#.*)?\n", "", script)
 
 
 def unindented(script: str) -> str:
-    """A script without the tabs that begin its lines, which need not be sent. No quoted text may depend on them."""
+    """Return a script without the tabs that begin its lines, to send less. No quoted text may depend on those tabs."""
     return re.sub(r"(?m)^\t+", "", script)
 
 
 @functools.cache
 def _library() -> tuple[str, dict[str, str]]:
-    """The statements of the prelude, and the definitions of its functions by name."""
+    """Return the prelude's top-level statements, and the definitions of its functions by name."""
     folder = importlib.resources.files(__package__)
     text = without_comments("".join(folder.joinpath(f"{name}.sh").read_text() for name in PARTS))
     return _FUNCTION.sub("", text), {match[1]: unindented(match[0]) for match in _FUNCTION.finditer(text)}
@@ -196,14 +213,16 @@ def _library() -> tuple[str, dict[str, str]]:
 
 @functools.lru_cache(maxsize=1024)  # most steps are the same on many hosts
 def _calls(text: str) -> frozenset[str]:
-    """The functions of the prelude that a text may call: all whose name is a word of it."""
+    """Return the prelude functions that this shell code may call: all whose name occurs in it as a word."""
     return frozenset(_library()[1].keys() & _WORD.findall(text))
 
 
 @functools.cache
 def _prelude(called: frozenset[str]) -> str:
-    """The prelude with these functions and those that they call. Every program of a run carries its own copy, and bash
-    reads it one byte at a time."""
+    """Return the prelude with only the `called` functions, and those that they call in turn.
+
+    Its size matters, because every program of a run carries its own copy, and bash reads it one byte at a time.
+    """
     statements, functions = _library()
     needed = called.union(*(_calls(functions[name]) for name in called))
     if needed != called:
@@ -212,14 +231,20 @@ def _prelude(called: frozenset[str]) -> str:
 
 
 def _steps(resources: Sequence[Resource], *, write: bool) -> Iterator[str]:
+    """Yield the shell code that checks the resources in order, and changes them if `write` is set.
+
+    Consecutive files and directories are handled as one batch.
+    """
     yield _head(resources)
     variables = _repeated_functions(resources)
     yield from (f"{name}={_q(text)}\n" for text, name in variables.items())
+
     for batched, group in groupby(enumerate(resources), key=lambda item: isinstance(item[1], File | Directory)):
         if batched:
             batch = [(index, item) for index, item in group if isinstance(item, File | Directory)]
             yield from _batch(batch, write=write)
             continue
+
         for index, resource in group:
             if isinstance(resource, Command):
                 yield _command(resource, index, variables)
@@ -229,9 +254,10 @@ def _steps(resources: Sequence[Resource], *, write: bool) -> Iterator[str]:
 
 
 def _repeated_functions(resources: Sequence[Resource]) -> dict[str, str]:
-    """The definitions of functions that several commands have, each with the name of a variable to carry it once.
+    """Find the function definitions that occur in several `Command` scripts, and map each to a variable name.
 
-    They stay text, which each command evaluates in its own subshell, so their names cannot clash.
+    The program then carries each only once, in that variable. The definitions stay text, which each command evaluates
+    in its own subshell, so their names cannot clash.
     """
     scripts = (script for item in resources if isinstance(item, Command) for script in (item.check, item.apply))
     counts = Counter(definitions for script in scripts for definitions in _pieces(script)[1::2])
@@ -240,11 +266,13 @@ def _repeated_functions(resources: Sequence[Resource]) -> dict[str, str]:
 
 @functools.lru_cache(maxsize=256)
 def _pieces(script: str) -> Sequence[str]:
-    """A script in pieces, of which every second is a series of function definitions."""
+    """Split a script into pieces. Those at odd indices are series of function definitions."""
     return _FUNCTIONS.split(script)
 
 
 def _command(item: Command, index: int, variables: Mapping[str, str]) -> str:
+    """Return the call for a `Command`. Repeated function definitions are replaced by their `variables`."""
+
     def word(script: str) -> str:
         return "".join(f'"${variables[piece]}"' if piece in variables else _q(piece) for piece in _pieces(script))
 
@@ -253,7 +281,7 @@ def _command(item: Command, index: int, variables: Mapping[str, str]) -> str:
 
 
 def _head(resources: Sequence[Resource]) -> str:
-    """The paths and packages whose state is read at once."""
+    """Return the shell variables that list all paths and all packages, so that their state can be read at once."""
     paths = [_path(item.path) for item in resources if isinstance(item, File | Directory)]
     packages = [item for item in resources if isinstance(item, Packages)]
     has_one_manager = len({item.manager for item in packages}) == 1
@@ -262,9 +290,10 @@ def _head(resources: Sequence[Resource]) -> str:
 
 
 def _companions(first: Packages, later: Sequence[Resource]) -> str:
-    """Further arguments of `packages`: the later packages that can share its transaction.
+    """Return extra arguments for the `packages` call of `first`: the later packages that can be installed with it.
 
-    With dnf, Python may upgrade OpenSSL and break sshd. That must not happen before earlier resources have succeeded.
+    Only apt gets any. With dnf, installing Python may upgrade OpenSSL and break sshd, which must not happen before the
+    earlier resources have succeeded.
     """
     if first.manager != "apt":
         return ""
@@ -277,7 +306,11 @@ def _companions(first: Packages, later: Sequence[Resource]) -> str:
 
 
 def _steps_back(resources: Sequence[Resource]) -> Iterator[str]:
-    """Services that only read the configuration of others (a running Docker) are restarted once all of it is undone."""
+    """Yield the shell code that undoes the resources, from last to first.
+
+    Services that mesosctl does not own, but whose configuration it changes (a running Docker), come last. They are
+    restarted once all of that configuration has been undone.
+    """
     indexed = list(enumerate(resources))
     readers = [item for item in indexed if isinstance(item[1], Service) and item[1].only_if_installed]
     own = [item for item in reversed(indexed) if item not in readers]
@@ -287,6 +320,7 @@ def _steps_back(resources: Sequence[Resource]) -> Iterator[str]:
 
 
 def _batch(batch: list[tuple[int, File | Directory]], *, write: bool) -> Iterator[str]:
+    """Yield the calls for a batch of files and directories. `flush` moves the new files into place together."""
     yield f"files {_q(' '.join(_path(item.path) for _, item in batch))}\n"
     for index, item in batch:
         yield _directory(item, index) if isinstance(item, Directory) else _hushed(item, _file(item, index, write))
@@ -295,7 +329,10 @@ def _batch(batch: list[tuple[int, File | Directory]], *, write: bool) -> Iterato
 
 
 def _hushed(item: Resource, step: str) -> str:
-    """The call of a step, without sending old content that is secret or useless, such as that of a `FileReverted`."""
+    """Return the call `step`, wrapped so that it does not print the old content if that is secret or not needed.
+
+    It is not needed for a `FileReverted`.
+    """
     hush = isinstance(item, FileReverted) or (isinstance(item, File | Block) and item.secret)
     return f"hush=1\n{step}hush=\n" if hush else step
 
@@ -307,12 +344,14 @@ def _directory(item: Directory, index: int) -> str:
 
 @functools.lru_cache(maxsize=1024)  # most files are the same on many hosts
 def _file(item: File, index: int, write: bool) -> str:
+    """Return the code that checks a file and, with `write`, writes it to the temporary file `$t` if it differs."""
     digest, mode, owner = hashlib.sha256(item.content.encode()).hexdigest(), _mode(item), _owner(item)
-    # a mode that a new file can be given by umask costs no process
+    # A new file gets its mode from the umask if possible, which saves starting chmod.
     masked = 0o666 & ~int(mode, 8) if int(mode, 8) & ~0o666 == 0 else 0o077
     words = _words(digest, mode, owner, _path(item.path), _escaped(item.path), _services(item), f"{masked:03o}")
     if not write:
         return f"put_file {index} {words}\n"
+
     steps = [] if owner == "root:root" else [f'chown {_q(owner)} "$t"']
     steps += [f'chmod {mode} "$t"'] if int(mode, 8) & ~0o666 else []
     steps.append(f'printf %s {_q(item.content)} >"$t"')
@@ -332,22 +371,27 @@ _q = shlex.quote
 
 
 def _words(*words: str) -> str:
+    """Return the arguments quoted for the shell, separated by spaces."""
     return " ".join(_q(word) for word in words)
 
 
 def _services(item: Resource) -> str:
+    """Return the services to restart when the resource changes, separated by spaces."""
     return " ".join(item.notify)
 
 
 def _path(path: str) -> str:
+    """Return the path unchanged. Raises ValueError if it could not be used unquoted."""
     if not SAFE_PATH.fullmatch(path):
         raise ValueError(f"unsafe path {path!r}")
     return path
 
 
 def entry_words(entries: Sequence[str]) -> str:
-    """`Directory.entries` for the prelude. A pattern that could match the directory itself, or all that is in it, is an
-    error of the caller."""
+    """Return `Directory.entries` as the prelude expects them.
+
+    Raises ValueError for an unsafe pattern, such as one that could match the directory itself or everything in it.
+    """
     for entry in entries:
         if not re.fullmatch(r"\.?\w[\w.*?-]+(/\.?[\w*][\w.*?-]*)*(/(\+[\w.]+|-)?)?", entry):
             raise ValueError(f"unsafe pattern {entry!r}")
@@ -355,17 +399,17 @@ def entry_words(entries: Sequence[str]) -> str:
 
 
 def _escaped(path: str) -> str:
-    """The name under which a path's original is kept: no folder separators."""
+    """Return the file name under which the host keeps the original of a path."""
     return path.replace("/", "%")
 
 
 def _pattern(key: str) -> str:
-    """A basic regular expression that matches the key itself."""
+    """Return a basic regular expression that matches the key literally."""
     return re.sub(r"([.\[\]*^$/\\])", r"\\\1", key)
 
 
 def block_text(item: Block) -> str:
-    """The block with its marker lines as it stands in the file, without a last newline; "" for an empty block."""
+    """Return the block as it stands in the file, with its markers but no final newline, or "" if it is empty."""
     begin, end = _markers(item)
     content = item.content.rstrip("\n")
     return f"{begin}\n{content}\n{end}" if content else ""
@@ -383,13 +427,13 @@ def _block(item: Block, text: str, index: int) -> str:
 
 @functools.singledispatch
 def _set(resource: Resource, index: int) -> str:
-    """The call that applies a resource."""
+    """Return the prelude call that applies a resource. The functions below register one for each type."""
     raise TypeError(f"no program for {type(resource).__name__}")
 
 
 @functools.singledispatch
 def _revert(resource: Resource, index: int) -> str:
-    """The call that undoes a resource."""
+    """Return the prelude call that undoes a resource. The functions below register one for each type."""
     raise TypeError(f"no program for {type(resource).__name__}")
 
 
@@ -471,7 +515,7 @@ def _(item: Updates, index: int) -> str:
 
 
 def _exports(item: Packages | PackageVersions | Updates) -> str:
-    """The environment for the package manager."""
+    """Return the shell code that exports the proxy variables for the package manager."""
     return "".join(f"export {name}={_q(value)}; " for name, value in item.proxy)
 
 

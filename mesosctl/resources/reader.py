@@ -63,7 +63,7 @@ Awaited = Callable[[str], None]
 
 
 def unheard(*_: object) -> None:
-    """Ignore progress, for callers who need only the results."""
+    """Do nothing. This is the default callback, for callers that need only the results."""
 
 
 class ResultReader:
@@ -117,7 +117,7 @@ class ResultReader:
         self.locked = ""
         """Why the host could not be locked, or "" if it was."""
         self.holder = ""
-        """Who has the lock instead; see `engine.lock_holder`."""
+        """Who holds the lock instead; see `engine.lock_holder`."""
 
     @property
     def notes(self) -> list[str]:

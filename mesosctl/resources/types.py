@@ -1,8 +1,8 @@
-"""The desired states that a component can ask for.
+"""The types of resources. A resource is one desired state on a host, such as a file, a package or a service.
 
-A resource is data: it says what a host should have, never how to get there. `mesosctl.resources.program` turns a list
-of them into one POSIX-sh program. Each can be applied and reverted: then the original content is restored, and what was
-created is removed.
+The components in `tasks/` (ZooKeeper, Mesos, the proxy …) describe each host as a list of resources. A resource is only
+data, and `mesosctl.resources.program` compiles a list of them into a POSIX sh program. A resource can be applied and
+reverted. A revert restores the original content, and removes what was created.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import BinaryIO
 from mesosctl.support.frozen import frozen
 
 ANY_SERVICE = "*"
-"""In `reread_by`: the C library reads the file for every program."""
+"""A value for `reread_by`: every program rereads the file, because the C library does so for it."""
 
 
 @frozen(kw_only=True)
@@ -22,30 +22,35 @@ class Resource:
     """Base of all resources."""
 
     notify: tuple[str, ...] = ()
-    """Services whose running process reads this; they are restarted when it changes. Also `apt-lists` for package
-    sources, so that the next package installation refreshes the lists."""
+    """The services that are restarted when this resource changes, because their running process has read it.
+
+    A package source lists `apt-lists` here, so that the next installation refreshes the package lists.
+    """
     reread_by: tuple[str, ...] = ()
-    """Services that read this again by themselves, and so need no restart. A service that opens a file must be here or
-    in `notify`: tests/cluster/test_readers.py traces them."""
+    """The services that reread this resource by themselves, and so need no restart.
+
+    A service that opens a file must be listed here or in `notify`. tests/cluster/test_readers.py checks that by tracing
+    the services.
+    """
     postponed: tuple[str, ...] = ()
-    """Services for which the coming change can wait until their next restart. A revert does restart them."""
+    """The services for which the coming change can wait until their next restart. A revert does restart them."""
 
     def notified(self, *, revert: bool) -> tuple[str, ...]:
-        """The services that restart for a change in that direction."""
+        """Return the services that are restarted when the resource is applied, or undone with `revert`."""
         return (*self.notify, *self.postponed) if revert else self.notify
 
     @property
     def id(self) -> str:
-        """Names the resource within a host, e.g. `file /etc/wgetrc`; also what the screen shows."""
+        """The resource's name within its host, which is also shown on the screen, such as `file /etc/wgetrc`."""
         raise NotImplementedError
 
 
 @frozen(kw_only=True)
 class Directory(Resource):
-    """A directory. Existing content stays; a revert removes it only if it was created here and is empty.
+    """A directory. Existing content stays, and a revert removes it only if mesosctl created it and it is empty.
 
-    One for a service's data or logs has the last three fields. If it existed before and has other entries too, it keeps
-    its mode and owner.
+    A directory for a service's data or logs also sets `service`, `key` and `entries`. If such a directory existed
+    before and contains other things too, it keeps its mode and owner.
     """
 
     path: str
@@ -57,8 +62,11 @@ class Directory(Resource):
     key: str = ""
     """The key of the inventory that sets the path."""
     entries: tuple[str, ...] = ()
-    """What the service writes there, as patterns of the shell: `name` is a file, `name/` a directory with all that is
-    in it, `name/+marker` such a directory only if it has that entry, and `name/-` one only if it is empty."""
+    """Shell patterns for what the service writes there.
+
+    `name` is a file, and `name/` a directory with all its contents. `name/+marker` matches such a directory only if it
+    contains `marker`, and `name/-` only if it is empty.
+    """
 
     @property
     def id(self) -> str:
@@ -67,7 +75,10 @@ class Directory(Resource):
 
 @frozen(kw_only=True)
 class File(Resource):
-    """A whole file. A replaced file is kept, and restored by a revert. Missing parents are created (0755, root)."""
+    """A whole file. If it replaces another, the original is kept, and a revert restores it.
+
+    Missing parent directories are created with mode 0755, for root.
+    """
 
     path: str
     content: str
@@ -75,7 +86,7 @@ class File(Resource):
     owner: str = "root"
     group: str = "root"
     secret: bool = False
-    """Keys, passwords or credentials: the host never sends what the file held before, and no line of it is shown."""
+    """Whether it holds keys or passwords. If so, the host never sends its old content, and no line of it is shown."""
 
     @property
     def id(self) -> str:
@@ -97,9 +108,9 @@ class FileReverted(Resource):
 class Block(Resource):
     """Lines of our own, between marker lines, at the end of a file that others write too.
 
-    An empty `content` removes the block. `comment` starts the marker lines. Mode, owner and group count only where
-    the file does not exist yet; but where the mode leaves nothing to others, they lose what they could do with the
-    file as long as the block is in it. `name` tells several blocks of one file apart.
+    An empty `content` removes the block. The marker lines begin with `comment`, and `name` tells several blocks of one
+    file apart. `mode`, `owner` and `group` apply only if the file has to be created. The exception is a mode that gives
+    group and others no access: an existing file is closed to them too, as long as the block is in it.
     """
 
     path: str
@@ -110,7 +121,7 @@ class Block(Resource):
     owner: str = "root"
     group: str = "root"
     secret: bool = False
-    """As of a file."""
+    """See `File.secret`."""
 
     @property
     def id(self) -> str:
@@ -160,19 +171,19 @@ class Account(Resource):
 
 @frozen(kw_only=True)
 class Packages(Resource):
-    """OS packages. Unset removes those that were installed here, unless others that were not need them."""
+    """OS packages. A revert removes those that mesosctl has installed, unless other packages on the host need them."""
 
     names: tuple[str, ...]
     manager: str
     """`apt`, `dnf` or `yum`."""
     proxy: tuple[tuple[str, str], ...] = ()
-    """Environment for the package manager; it does not read profile.d."""
+    """The proxy variables for the package manager, which does not read profile.d."""
     may_remove: tuple[str, ...] = ()
-    """Packages that may be removed for them. An installation that would remove any other fails."""
+    """The packages that may be removed in order to install these. An installation that would remove any other fails."""
     local_source: str = ""
     """A folder on the host with a package source to be used instead of the host's own."""
     may_go_early: bool = False
-    """They need none of the resources before them, so they may be installed in the transaction of earlier packages."""
+    """Whether they need none of the resources before them, and so may be installed together with earlier packages."""
 
     @property
     def id(self) -> str:
@@ -181,15 +192,17 @@ class Packages(Resource):
 
 @frozen(kw_only=True)
 class PackageVersions(Resource):
-    """OS packages that are installed already, each in a certain version, newer or older. Fails rather than change other
-    packages."""
+    """Exact versions of OS packages that are installed already. They are upgraded or downgraded as needed.
+
+    It fails rather than change any other package.
+    """
 
     versions: tuple[tuple[str, str], ...]
     """Names and versions."""
     manager: str
-    """As of `Packages`."""
+    """See `Packages.manager`."""
     proxy: tuple[tuple[str, str], ...] = ()
-    """As of `Packages`."""
+    """See `Packages.proxy`."""
 
     @property
     def id(self) -> str:
@@ -201,11 +214,11 @@ class Updates(Resource):
     """All updates that the host's package sources offer. They cannot be reverted."""
 
     manager: str
-    """As of `Packages`."""
+    """See `Packages.manager`."""
     held: tuple[str, ...] = ()
     """Packages that keep their version."""
     proxy: tuple[tuple[str, str], ...] = ()
-    """As of `Packages`."""
+    """See `Packages.proxy`."""
 
     @property
     def id(self) -> str:
@@ -214,7 +227,7 @@ class Updates(Resource):
 
 @frozen(kw_only=True)
 class Archive(Resource):
-    """A tarball of the control machine unpacked into `path`, without its first folder level."""
+    """A tarball from the machine that runs mesosctl, unpacked into `path` without its top-level folder."""
 
     source: Path
     sha256: str
@@ -245,27 +258,39 @@ class Service(Resource):
     ready_timeout: int = 60
     """Seconds."""
     only_if_installed: bool = False
-    """The service belongs to something else, and only reads changed files: it is restarted if it runs, and never
-    started, enabled, stopped or disabled."""
-    ends_tasks: bool = False
-    """Its restart ends tasks, so it takes one host at a time, and waits for the apps in between."""
-    start: bool = True
-    """False: one that does not run is left so; it is enabled, and restarted where it runs. If it was not ready before
-    such a restart, it need not be after it, unless `needs` says that it could be: it must stay up."""
-    restart: bool = True
-    """False: reload the unit files but leave a running process alone."""
-    needs: str = ""
-    """A sh command that prints why the service cannot become ready before others are: `CAUSE MESSAGE`, or nothing.
+    """Whether the service belongs to other software, and only reads files that mesosctl changes.
 
-    It exits with 75 if the others are on their way. Then the wait continues until `ready_timeout`."""
+    Such a service is restarted if it runs, but never started, enabled, stopped or disabled.
+    """
+    ends_tasks: bool = False
+    """Whether a restart kills Mesos tasks. If so, hosts restart it one at a time, and wait for the apps in between."""
+    start: bool = True
+    """If False, a stopped service is enabled but not started. A running one is still restarted.
+
+    If it was not ready before that restart, it only has to stay up afterwards. It must become ready only if `needs`
+    says that it could.
+    """
+    restart: bool = True
+    """If False, the unit files are reloaded, but a running process is left alone."""
+    needs: str = ""
+    """A sh command that prints `CAUSE MESSAGE` if the service cannot become ready until other services are.
+
+    It prints nothing otherwise. If it exits with 75, the others are still starting, and the wait continues until
+    `ready_timeout`.
+    """
     log: str = ""
     """Path of the service's log file. Its last lines are shown if the service does not become ready."""
     port: int = 0
-    """The port of a server that the service may replace. One that was started by hand or by another unit, and listens
-    there, counts as the running service: instead of a restart, it ends and the service starts."""
+    """The port of a server that this service may replace.
+
+    A server that listens there, but was started by hand or by another unit, counts as the running service. Where a
+    restart is due, that server is stopped and the service is started.
+    """
     member: str = ""
-    """For a member of a voting service: a sh command that prints its state (`leader`, `follower`, …), or nothing
-    while it takes no part. A rolling stage restarts one member at a time, the leader last.
+    """For a service with a quorum, such as ZooKeeper: a sh command that prints this member's state.
+
+    It prints `leader`, `follower` and so on, or nothing while the member takes no part. Members are restarted one at a
+    time, the leader last.
     """
 
     @property
@@ -275,12 +300,14 @@ class Service(Resource):
 
 @frozen(kw_only=True)
 class ServiceRemoved(Resource):
-    """A service that the host no longer needs. It is stopped and disabled if mesosctl started or enabled it. Its
-    unit or script is a file of its own."""
+    """A service that the host no longer needs. It is stopped and disabled if mesosctl started or enabled it.
+
+    Its unit file or init script is a separate resource.
+    """
 
     name: str
     manager: str
-    """As of a service."""
+    """See `Service.manager`."""
 
     @property
     def id(self) -> str:
@@ -300,7 +327,7 @@ class Command(Resource):
     apply: str
     revert: str = ""
     revert_if: str = ""
-    """Succeeds if there is something to undo, where `check` cannot tell that."""
+    """A command that succeeds if there is something to undo, for cases in which `check` cannot tell that."""
 
     @property
     def id(self) -> str:
@@ -326,20 +353,21 @@ class Delivery(Command):
 
 @frozen(kw_only=True)
 class AroundRestart(Command):
-    """Prepares the restart of a service that belongs to something else, such as a Docker engine with containers, or
-    cleans up after it.
+    """A command that prepares the restart of a service of other software, such as Docker, or cleans up after it.
 
-    `mesosctl.engine.stage` applies it to the hosts in rolling order, together with that service. It is applied in both
-    directions of a run, because the service also restarts when a setting is undone.
+    `mesosctl.engine.stage` applies it together with that service, as the hosts restart it in turn. It is also applied
+    in a revert, because the service restarts when a setting is undone, too.
     """
 
 
 @frozen(kw_only=True)
 class Obstacle(AroundRestart):
-    """A condition without which the restart would do harm. If its check fails, the host is skipped, and `name` says
-    why."""
+    """A condition without which the restart would do harm.
+
+    If its check fails, the host is skipped, and `name` is shown as the reason.
+    """
 
 
 def is_shared(resource: Resource) -> bool:
-    """Whether the resource is, or accompanies, the restart of a service that belongs to something else."""
+    """Whether the resource is a service that belongs to other software, or accompanies the restart of one."""
     return isinstance(resource, AroundRestart) or (isinstance(resource, Service) and resource.only_if_installed)
