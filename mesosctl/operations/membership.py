@@ -66,13 +66,13 @@ def _announce_addresses(context: ClusterReader) -> None:
     """Print the addresses that hosts are about to get, and warn of entries that will cause trouble."""
     cluster, facts = context.cluster, context.facts
     surveyed = [host for host in cluster.hosts if host.name in facts]
-    found = [host for host in surveyed if host.place and host.address not in own_addresses(facts[host.name])]
-    if found:
-        width = max(len(host.name) for host in found)
-        lines = "".join(f"\n  {host.name:{width}}  {host.address}" for host in found)
+    readdressed = [host for host in surveyed if host.place and host.address not in own_addresses(facts[host.name])]
+    if readdressed:
+        width = max(len(host.name) for host in readdressed)
+        lines = "".join(f"\n  {host.name:{width}}  {host.address}" for host in readdressed)
         context.events.say(f"The hosts will reach each other at these addresses:{lines}")
 
-    for host in found:
+    for host in readdressed:
         if is_loopback(host.entry) and not is_loopback(host.address):
             why = f"{host.entry} means a different host on each control machine"
             context.events.warn(f"note: {why}; to share the inventory, list the host by its name")
@@ -138,9 +138,9 @@ def _list_possible_doubles(context: ClusterReader) -> list[Host]:
     cluster, facts = context.cluster, context.facts
     recorded = cluster.record.roles if cluster.record else {}
     new = [host for host in cluster.hosts if host.entry not in recorded]
-    marks = {address for host in new if host.name in facts for address in own_addresses(facts[host.name])}
+    claimed_addresses = {address for host in new if host.name in facts for address in own_addresses(facts[host.name])}
 
-    doubles = [host for host in cluster.hosts if host.entry in marks]
+    doubles = [host for host in cluster.hosts if host.entry in claimed_addresses]
     if members.find_unlisted(cluster, facts):
         doubles += new
     return [host for host in doubles if host.name not in facts and host.name not in context.unreachable]

@@ -85,7 +85,7 @@ def _extract_access(proxy: Proxy) -> tuple[str, ...]:
 def _find_unusable(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterator[Problem]:
     """Yield a problem for each proxy that refuses the credentials, or that no host reaches."""
     silent = (TrialResult.UNREACHABLE, TrialResult.UNTRIED)
-    answering = {trial.proxy for of_host in trials.values() for trial in of_host if trial.result not in silent}
+    answering = {trial.proxy for host_trials in trials.values() for trial in host_trials if trial.result not in silent}
     for hosts, trial in group_by_finding(trials):
         if trial.result is TrialResult.REFUSED:
             yield Problem(REFUSED_LOGIN, hosts, trial.message, trial.fix, may_be_accepted=True)
@@ -100,7 +100,7 @@ def _is_usable(context: ClusterReader, proxy: Proxy) -> bool:
         return False
     with context.open_run() as run:
         trials = proxy_trial.gather(run, proxy=proxy)
-    return any(not proxy_trial.has_failed([trial]) for of_host in trials.values() for trial in of_host)
+    return any(not proxy_trial.has_failed([trial]) for host_trials in trials.values() for trial in host_trials)
 
 
 def group_by_finding(by_host: Mapping[str, Sequence[Finding]]) -> Iterator[tuple[tuple[str, ...], Finding]]:

@@ -297,12 +297,15 @@ def _companions(first: Packages, later: Sequence[Resource]) -> str:
     """
     if first.manager != "apt":
         return ""
+
     source = (first.manager, first.proxy, first.local_source)
-    return "".join(
-        f" {_words(' '.join(item.names), _services(item))}"
-        for item in later
-        if isinstance(item, Packages) and item.may_go_early and (item.manager, item.proxy, item.local_source) == source
-    )
+    arguments = ""
+    for item in later:
+        if not (isinstance(item, Packages) and item.may_go_early):
+            continue
+        if (item.manager, item.proxy, item.local_source) == source:
+            arguments += f" {_words(' '.join(item.names), _services(item))}"
+    return arguments
 
 
 def _steps_back(resources: Sequence[Resource]) -> Iterator[str]:
@@ -312,9 +315,9 @@ def _steps_back(resources: Sequence[Resource]) -> Iterator[str]:
     restarted once all of that configuration has been undone.
     """
     indexed = list(enumerate(resources))
-    readers = [item for item in indexed if isinstance(item[1], Service) and item[1].only_if_installed]
-    own = [item for item in reversed(indexed) if item not in readers]
-    for index, resource in [*own, *readers]:
+    foreign_services = [item for item in indexed if isinstance(item[1], Service) and item[1].only_if_installed]
+    own = [item for item in reversed(indexed) if item not in foreign_services]
+    for index, resource in [*own, *foreign_services]:
         undone = replace(resource, notify=resource.notified(revert=True))
         yield _hushed(undone, f"{_revert(undone, index)}\n")
 
@@ -347,8 +350,8 @@ def _file(item: File, index: int, write: bool) -> str:
     """Return the code that checks a file and, with `write`, writes it to the temporary file `$t` if it differs."""
     digest, mode, owner = hashlib.sha256(item.content.encode()).hexdigest(), _mode(item), _owner(item)
     # A new file gets its mode from the umask if possible, which saves starting chmod.
-    masked = 0o666 & ~int(mode, 8) if int(mode, 8) & ~0o666 == 0 else 0o077
-    words = _words(digest, mode, owner, _path(item.path), _escaped(item.path), _services(item), f"{masked:03o}")
+    umask = 0o666 & ~int(mode, 8) if int(mode, 8) & ~0o666 == 0 else 0o077
+    words = _words(digest, mode, owner, _path(item.path), _escaped(item.path), _services(item), f"{umask:03o}")
     if not write:
         return f"put_file {index} {words}\n"
 
