@@ -1,9 +1,11 @@
-"""The audit log: who ran what, when, with which result, and what it changed on which host.
+"""Writes and reads the audit log: who ran which command and when, with which result, and what it changed on which host.
 
-It is JSON lines in the cluster's state folder, secrets masked. An operation writes one line when it begins and one
-when it ends; one that was killed has only the first. A run of Ansible writes a line for each part that changed
-something. Each host also keeps a log of what was changed there, from whichever control machine (`log_change` in
-resources/prelude.sh).
+The log is a file of JSON lines in the cluster's state folder on this machine, with secrets masked. An operation writes
+one line when it begins and one when it ends, so a killed operation has only the first. Ansible applies a run in many
+parts, and writes a line for each part that changed something.
+
+Each host also logs the changes made to it, from any control machine (`log_change` in resources/prelude.sh).
+`read_host_logs` fetches those logs.
 """
 
 from __future__ import annotations
@@ -27,11 +29,11 @@ from mesosctl.resources.program import STATE_DIR
 from mesosctl.settings.mask import HIDDEN
 
 UNKNOWN = "unknown"
-"""The result of a run from another control machine: hosts only record its changes."""
+"""The result shown for a run from another control machine. Hosts record only its changes, not its result."""
 
 
 def begin(cluster: Cluster, report: Report, mask: Callable[[str], str]) -> None:
-    """Record that a run begins."""
+    """Append the line for the beginning of a run. `mask` hides the secrets in a text."""
     _append(
         cluster,
         {
@@ -74,7 +76,10 @@ def end(cluster: Cluster, report: Report, mask: Callable[[str], str], error: Bas
 def part(
     cluster: Cluster, run_id: str, host: str, mask: Callable[[str], str], changed: Sequence[str], failure: str
 ) -> None:
-    """Record what a part of a run of Ansible changed on a host. `failure` is the cause, "" if the part ended well."""
+    """Append the line for one part of an Ansible run, with the resources that it changed on a host.
+
+    `failure` is the cause of its failure, or "" if it succeeded.
+    """
     _append(
         cluster,
         {
@@ -95,15 +100,18 @@ def part(
 
 
 def records(cluster: Cluster) -> Iterator[dict[str, Any]]:
-    """The runs, oldest first: what `begin` recorded, joined with what `end` did. A run without an end, one that was
-    killed or is still running, has the result "no end"."""
+    """Yield one record for each run in this machine's log, oldest first, with all of the run's lines merged.
+
+    A run that was killed or is still running has the result "no end".
+    """
     path = ClusterState(cluster.state_dir).audit
     runs: dict[str, dict[str, Any]] = {}
     for line in path.read_text().splitlines() if path.exists() else ():
         try:
             record = json.loads(line)
         except ValueError:
-            continue  # the last line of a machine that lost power
+            # A machine that lost power may have left an incomplete last line.
+            continue
         run = runs.setdefault(record["run"], {"result": "no end"})
         if record.pop("event", "") == "part" and "changes" in run:
             _join(run, record)
@@ -113,7 +121,7 @@ def records(cluster: Cluster) -> Iterator[dict[str, Any]]:
 
 
 def _join(run: dict[str, Any], part: dict[str, Any]) -> None:
-    """Add a part to the run that it belongs to."""
+    """Add the hosts, changes and failures of one part of an Ansible run to the run's record."""
     run["hosts"] = sorted({*run["hosts"], *part["hosts"]})
     run["changed"] += part["changed"]
     for name, hosts in part["changes"].items():
@@ -123,7 +131,10 @@ def _join(run: dict[str, Any], part: dict[str, Any]) -> None:
 
 
 def joined(own: list[dict[str, Any]], others: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Merge this machine's runs with those that hosts recorded. Only the hosts know what a killed run has changed."""
+    """Merge this machine's runs with those that the hosts have recorded, and return them oldest first.
+
+    This machine's fields take precedence. But only the hosts know what a killed run has changed.
+    """
     known = {record["run"]: record for record in own}
     for record in others:
         known[record["run"]] = record | known.get(record["run"], {})
@@ -131,12 +142,15 @@ def joined(own: list[dict[str, Any]], others: list[dict[str, Any]]) -> list[dict
 
 
 def by_time(entries: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Sort runs and requests, oldest first. Only some times have fractions of a second before their `Z`."""
+    """Sort runs and API requests, oldest first.
+
+    The final `Z` of each time is ignored, because only some times have fractions of a second before it.
+    """
     return sorted(entries, key=lambda entry: str(entry.get("time", "")).rstrip("Z"))
 
 
 def of_run(runs: list[dict[str, Any]], run_id: str, cluster: str, *, asked_hosts: bool) -> list[dict[str, Any]]:
-    """The records with this full or short id. Raises UsageError if there is none."""
+    """Return the records with this full or short run id. Raises UsageError if there is none."""
     matching = [record for record in runs if run_id in (record["run"], short_id(record["run"]))]
     if not matching:
         fix = "" if asked_hosts else "add --all to ask the hosts too"
@@ -145,13 +159,15 @@ def of_run(runs: list[dict[str, Any]], run_id: str, cluster: str, *, asked_hosts
 
 
 def short_id(run_id: str) -> str:
-    """The last part of a run's id, as tables show it."""
+    """Return the last part of a run's id, which is what tables show."""
     return run_id.rpartition("-")[2]
 
 
 def from_hosts(run: Run) -> list[dict[str, Any]]:
-    """The runs that the run's hosts have recorded, oldest first, as `records` returns them. Hosts that cannot
-    be reached are in the run's report."""
+    """Fetch the change logs of the run's hosts, and return the runs in them, oldest first, in the form of `read_runs`.
+
+    Hosts that cannot be reached are recorded as failures in the run's report.
+    """
     lines: dict[str, list[str]] = {host.name: [] for host in run.hosts}
 
     def read(host: Host) -> None:
@@ -160,10 +176,12 @@ def from_hosts(run: Run) -> list[dict[str, Any]]:
         run_command(connection, host.name, command, lines[host.name].append, joined=False, timeout=timeout)
 
     run.on_hosts("audit", run.alive, read)
+
     runs: dict[str, dict[str, Any]] = {}
     for host, changes in lines.items():
         for line in changes:
-            if line.count("\t") == 4:  # the last line may be cut off
+            # Skip a last line that is incomplete.
+            if line.count("\t") == 4:
                 _add(runs, host, *line.split("\t"))
     for record in runs.values():
         record["changed"] = sum(map(len, record["changes"].values()))
@@ -171,6 +189,7 @@ def from_hosts(run: Run) -> list[dict[str, Any]]:
 
 
 def _add(runs: dict[str, dict[str, Any]], host: str, time: str, run: str, user: str, action: str, change: str) -> None:
+    """Add one line of a host's change log to the record of its run, and create that record if necessary."""
     new = {"result": UNKNOWN, "run": run, "time": _time(int(time)), "user": user, "action": action}
     record = runs.setdefault(run, {**new, "hosts": [], "changes": {}})
     for names in (record["hosts"], record["changes"].setdefault(change, [])):
@@ -179,7 +198,7 @@ def _add(runs: dict[str, dict[str, Any]], host: str, time: str, run: str, user: 
 
 
 def _changes(report: Report) -> dict[str, list[str]]:
-    """The hosts where each resource was changed."""
+    """Return the hosts on which each resource was changed."""
     hosts_by_resource: dict[str, list[str]] = {}
     for host in report.hosts.values():
         for name in dict.fromkeys(
@@ -190,7 +209,7 @@ def _changes(report: Report) -> dict[str, list[str]]:
 
 
 def _words(command: Sequence[str], mask: Callable[[str], str]) -> list[str]:
-    """A command line with its secrets masked, also one that is the word after its option (`--password WORD`)."""
+    """Return a command line with its secrets masked, including one that follows its option, as in `--password WORD`."""
     return [
         HIDDEN if mask(f"{before} {word}").startswith(f"{before} {HIDDEN}") else mask(word)
         for before, word in zip(["", *command], command, strict=False)

@@ -1,6 +1,11 @@
-"""Finds out what is in the places that a run would take (`safety_checks.claims`) and that are not ours by record.
+"""Checks whether another program on a host already uses the files, directories or ports that a run wants to use.
 
-A host where all of them are on record is not asked. `mesosctl.tasks.safety_checks.ownership` refuses what is found.
+What a run wants to use is its "claims" (`tasks/safety_checks/claims.py`). Claims that the host's own record of
+mesosctl's changes already covers need no check, and if that is all of them, the host is not contacted. The others are
+inspected with `facts/claim_conflicts.sh`.
+
+Whatever is found there and is not ours is called an "occupant", and is added to the host's facts. The safety check in
+`tasks/safety_checks/ownership.py` then refuses the run.
 """
 
 from __future__ import annotations
@@ -25,28 +30,33 @@ from mesosctl.tasks.safety_checks.claims import Claims
 
 
 class PortHolder(NamedTuple):
-    """A process that listens on a port; `-` for a unit or program that is unknown."""
+    """A process that listens on a port. `unit` and `program` are `-` if they are unknown."""
 
     unit: str
     program: str
     place: str
-    """`host` or `container`."""
+    """Where the process runs: `host` or `container`."""
     name: str
 
 
 def with_occupants(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
-    """The facts of a host, with what is in the way of `bootstrap`. Raises TransportError."""
+    """Return the host's facts with the occupants of everything that `bootstrap` would claim. Raises TransportError."""
     return inspected(places.of(cluster, host, facts), host.name, facts, execute)
 
 
 def inspected(claims: Claims, host: str, facts: Facts, execute: Execute) -> Facts:
-    """The facts of a host, with what is in these places."""
+    """Inspect these claims on the host, and return its facts with the occupants that were found.
+
+    A busy port whose listener is one of our own services is added to the host's own ports instead.
+    """
     calls = [f"{shlex.join(call)}\n" for call in _calls(claims, facts)]
     if not calls:
         return replace(facts, occupants=())
+
     managed = " ".join(directory.path for directory in claims.directories)
     functions = without_comments(script("facts/claim_conflicts.sh", {"managed": managed}))
     answer = answer_to([functions, "open_state\n", *calls], host, execute, PrintedValues)
+
     own_paths = facts.ownership.paths.union(answer.all("marked"))
     installed = {service for service in claims.units if own_paths.intersection(places.unit_paths(service))}
     holders = _holders(answer)
@@ -55,6 +65,7 @@ def inspected(claims: Claims, host: str, facts: Facts, execute: Execute) -> Fact
         for port in claims.ports
         if any(_is_ours(holder, port.program, installed, facts) for holder in holders.get(port.number, ()))
     }
+
     occupants: tuple[Occupant, ...] = (
         *_listeners(claims, {port: of_port for port, of_port in holders.items() if port not in own_ports}),
         *_files(claims, installed, answer),
@@ -65,28 +76,37 @@ def inspected(claims: Claims, host: str, facts: Facts, execute: Execute) -> Fact
 
 
 def _calls(claims: Claims, facts: Facts) -> Iterator[tuple[str, ...]]:
+    """Yield a call of a shell function, as its words, for each claim that must be inspected.
+
+    Those are the files and directories that are not recorded as ours, and the ports that are in use.
+    """
     recorded = facts.ownership.paths
     paths = [file.path for file in claims.files]
     paths += [
         path for service, unit in claims.units.items() if unit not in recorded for path in places.unit_paths(service)
     ]
     yield from (("inspect_file", path) for path in dict.fromkeys(paths) if path not in recorded)
+
     for directory in claims.directories:
         if directory.path not in recorded:
             yield "inspect_directory", directory.path, entry_words(directory.entries), _mention(directory.path)
+
     yield from (
         ("inspect_port", str(port.number)) for port in claims.ports if port.number in facts.ownership.busy_ports
     )
 
 
 def _mention(path: str) -> str:
-    """An extended regular expression for a path in a configuration file, but not for a longer path."""
+    """Return an extended regular expression that finds `path` in a configuration file, but not inside a longer path."""
     escaped = re.sub(r"[.+]", r"[\g<0>]", path)
     return f"(^|[^A-Za-z0-9_./-]){escaped}([^A-Za-z0-9_./-]|$)"
 
 
 def _files(claims: Claims, installed: set[str], answer: PrintedValues) -> Iterator[ForeignFile]:
-    """A file that already has the right content would not be replaced."""
+    """Return the existing files that the run would replace or override, and that are not ours.
+
+    A file that already has exactly the right content does not count, because it would not be replaced.
+    """
     digests = {path: text.split()[0] for path, text in answer.pairs("file")}
     services = {path: name for name in claims.units if name not in installed for path in places.unit_paths(name)}
     for file in claims.files:
@@ -97,11 +117,14 @@ def _files(claims: Claims, installed: set[str], answer: PrintedValues) -> Iterat
 
 
 def _directories(claims: Claims, answer: PrintedValues) -> Iterator[ForeignDirectory]:
+    """Yield the claimed directories that already have content, and are not ours."""
     modes = dict(answer.pairs("directory"))
     file_paths = {file.path for file in claims.files}
 
     def names(kind: str, path: str) -> tuple[str, ...]:
-        """Configuration files among them are judged as files."""
+        """Return the names that the script reported in a directory, except claimed files, which are checked
+        separately.
+        """
         listed = dict(answer.pairs(kind))[path].split("/")
         return tuple(name for name in listed if name and f"{path}/{name}" not in file_paths)
 
@@ -119,7 +142,7 @@ def _directories(claims: Claims, answer: PrintedValues) -> Iterator[ForeignDirec
 
 
 def _is_writable(directory: Directory, status: str) -> bool:
-    """`status` is like `drwxr-xr-x root root`."""
+    """Return whether the declared owner could write to the directory. `status` looks like `drwxr-xr-x root root`."""
     mode, owner, group = status.split(" ", 2)
     return directory.owner in ("root", owner) or mode[8] == "w" or (mode[5] == "w" and group == directory.group)
 
@@ -132,16 +155,20 @@ def _holders(answer: PrintedValues) -> dict[int, list[PortHolder]]:
 
 
 def _is_ours(holder: PortHolder, service: str, installed: set[str], facts: Facts) -> bool:
+    """Return whether the process that listens on the port of `service` belongs to mesosctl's installation."""
     unit = holder.unit.removesuffix(".service")
-    if unit in facts.mesos.packages:  # started by its installation, and the run disables it
+    # Installing the package has started this unit, and the run will disable it.
+    if unit in facts.mesos.packages:
         return True
     if holder.program in installed and (facts.init != "systemd" or unit == holder.program):
-        return True  # possibly another one of our services, which will move to its new port
+        # This may be another one of our services, which will move to its new port.
+        return True
     in_own_container = holder.place == "container" and holder.program == service and service in facts.running
     return service in installed and (unit == service or in_own_container)
 
 
 def _listeners(claims: Claims, holders: dict[int, list[PortHolder]]) -> Iterator[ForeignListener]:
+    """Yield the first of the processes in `holders` that listens on each claimed port."""
     for port in claims.ports:
         for holder in holders.get(port.number, [])[:1]:
             yield ForeignListener(

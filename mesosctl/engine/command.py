@@ -1,11 +1,12 @@
-"""Runs one command on one host, and separates its output from everything else that the host prints.
+"""Runs one shell command on one host, and separates its output from everything else that the host prints.
 
-The command runs as root in a sh that reads it from standard input, so that no process list shows it. Its own input is
-empty. Its output lies between two lines with a nonce: whatever a login shell prints before the first is ignored, and
-without the second the output was cut off.
+The command runs as root in a sh that reads it from standard input, so no process list shows it. The command's own input
+is empty. Its output is framed by two marker lines with a random nonce. Whatever a login shell prints before the first
+marker is ignored, and a missing second marker means that the output was cut off.
 
-Commands whose errors are kept apart share one login, and cost one round trip each. The standard error of a shared login
-does not show where one command ends, so the errors follow the output, after a third such line.
+Commands whose standard error is kept separate share one login session, so each costs only one round trip. In that
+session's standard error one cannot see where a command ends. So the errors are printed after the output instead,
+following a third marker line.
 """
 
 from __future__ import annotations
@@ -30,16 +31,16 @@ class Ended:
     newline: bool
     """Whether the output ended with a newline, or was empty."""
     errors: str
-    """Its standard error, if that was separate."""
+    """Its standard error, if that was kept separate from its output."""
 
 
 def run_command(
     connection: Connection, host: str, command: str, on_line: Callable[[str], None], *, joined: bool, timeout: float
 ) -> Ended:
-    """Run a command, a text for sh; `on_line` gets each line of its output as it arrives.
+    """Run a sh command, and pass each line of its output to `on_line` as it arrives.
 
-    `joined`: both outputs are one, so that their order is kept. Raises TransportError, also for an answer that was
-    cut off, and after `timeout` seconds.
+    With `joined`, standard error is merged into the output, which preserves the order of the two. Raises TransportError
+    if the connection fails, the output is cut off, or `timeout` seconds pass.
     """
     nonce = secrets.token_hex(8)
     output = _Output(nonce, on_line)
@@ -50,6 +51,7 @@ def run_command(
 
 
 def _program(command: str, nonce: str, *, joined: bool) -> str:
+    """Return the sh program that runs `command`, and prints its output and exit status between the marker lines."""
     head = f"PATH={PATH}\nexport PATH\ncd\nmain() {{\nprintf '%s\\n' '{nonce} begin'\n"
     run = f"(eval {shlex.quote(command)})"
     end = f"printf '\\n%s %s\\n' '{nonce} end' $?"
@@ -62,7 +64,7 @@ def _program(command: str, nonce: str, *, joined: bool) -> str:
 
 
 class _Output:
-    """Extracts the output of a command from what the host prints."""
+    """Extracts a command's output, errors and exit status from the lines that the host prints."""
 
     def __init__(self, nonce: str, on_line: Callable[[str], None]) -> None:
         self._begin, self._errors, self._end = f"{nonce} begin", f"{nonce} errors", f"{nonce} end "
@@ -71,12 +73,14 @@ class _Output:
         self._is_in_errors = False
         self.errors: list[str] = []
         self.empty = False
-        """The last line was empty. If it is still held back at the end, it belongs to our own program, which ends the
-        command's last line."""
+        """Whether the last line was empty. Such a line is held back until another one follows.
+
+        If none does, it was printed by our wrapper, which adds a newline to end the command's last line.
+        """
         self.status: int | None = None
 
     def line(self, line: str) -> None:
-        """Processes a line of the host's output."""
+        """Process one line that the host has printed."""
         if not self._begun or self.status is not None:
             self._begun = self._begun or line == self._begin
         elif line.startswith(self._end):

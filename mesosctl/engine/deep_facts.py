@@ -1,4 +1,9 @@
-"""The part of the preflight check that looks beyond a host's own files: deep_facts.sh and prerequisites.sh."""
+"""Builds the shell code for the facts that only the preflight check (`mesosctl check`) needs.
+
+These facts go beyond the host's own files. `deep_facts.sh` resolves the names of other hosts and tries to connect to
+their ports; such an attempt is called a "knock". `prerequisites.sh` tests the package sources and the folders for data.
+`gather.py` appends this code to its own program.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +22,10 @@ from mesosctl.templates.filters import sh
 
 
 def program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -> str:
-    """The shell program that facts/host.sh is extended with for `Extra.PREFLIGHT`, and for `Extra.PREREQUISITES`."""
+    """Return the shell code that gathers the facts `Extra.PREFLIGHT`, and optionally `Extra.PREREQUISITES`.
+
+    It runs after facts/host.sh.
+    """
     calls = list(ports.calls(cluster, host))
     names = [one.name for one in (host, *(other for other, _ in calls)) if not is_named_after_foreign_address(one)]
     variables = {
@@ -29,13 +37,16 @@ def program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -> str:
 
 
 def knock_program(targets: Iterable[tuple[str, int]]) -> str:
-    """Return a program that tries to connect to these addresses and ports, and looks up no name."""
+    """Return a program that only tries to connect to these addresses and ports, without resolving any name."""
     knocks = "\n".join(f"{address} {port}" for address, port in targets)
     return script("engine/deep_facts.sh", {"names": "", "knocks": knocks}) + "wait\n"
 
 
 def _root_login(cluster: Cluster) -> str:
-    """sshd is asked about the first master only, because each question loads all host keys."""
+    """Return shell code that asks sshd whether root may log in from a master.
+
+    Only the first master is tested, because each query makes sshd load all host keys.
+    """
     masters = cluster.with_role(Role.MASTER)
     if not masters:
         return ""
@@ -44,7 +55,10 @@ def _root_login(cluster: Cluster) -> str:
 
 
 def _prerequisites(cluster: Cluster, host: Host) -> str:
-    """Package sources are tried with the settings that bootstrap will write, not with those that the host has now."""
+    """Return shell code that checks the host's Python, its free disk space and its package sources.
+
+    The package sources are tried with the proxy settings that `bootstrap` will write, not with the host's current ones.
+    """
     exports = [f"export {name}={sh(value)}" for name, value in proxy_url.environment(cluster)]
     variables = {
         "manager_proxy": "; ".join(exports) or ":",
@@ -59,11 +73,12 @@ def _prerequisites(cluster: Cluster, host: Host) -> str:
         "data_folders": "\n".join(data_folders(cluster, host)),
         "docker": "1" if host.has(Role.AGENT) else "",
     }
+
     return interpreter.question() + script("engine/free_space.sh", {}) + script("engine/prerequisites.sh", variables)
 
 
 def data_folders(cluster: Cluster, host: Host) -> list[str]:
-    """The directories where the roles of a host keep data and logs, and where mesosctl keeps replaced files."""
+    """Return the directories in which a host's roles keep data and logs, and in which mesosctl keeps replaced files."""
     folders = ["/var/lib/mesosctl"]
     for component in components.of(host):
         folders += component.folders(cluster, host).all
@@ -71,4 +86,5 @@ def data_folders(cluster: Cluster, host: Host) -> list[str]:
 
 
 def _docker_repository(cluster: Cluster, host: Host, source: str) -> str:
+    """Return the URL of Docker's repository if the host is an agent and `docker.source` is `source`, or else ""."""
     return f"{cluster.docker.repository}/" if host.has(Role.AGENT) and cluster.docker.source == source else ""

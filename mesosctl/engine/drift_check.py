@@ -1,16 +1,19 @@
 """The drift check: one read-only program on each host compares the resources of all stages with what the host has.
 
-A dry run only reports what the check finds. A run that writes applies a stage to the hosts that differ in it, and the
-program that applies it checks each resource again. So applying a stage needlessly only costs time, but skipping one
-wrongly would be a false success. The finding that a stage is up to date therefore holds only
+A resource is one piece of desired state, and a stage is a group of resources that are applied together. The result of
+the check for one stage on one host is a "finding". A dry run only reports the findings. A real run applies each stage
+to the hosts that differ in it, with a program that checks each resource again.
 
-- for the cluster and the facts that its resources were computed from;
-- until any program may have written to that host, since a package or a command can change what no resource names;
-- if it includes that a service is ready, until a service of any host changes, since it may depend on that one;
-- for a part of the time that the host's lock lasts, since only programs renew the lock.
+Applying a stage needlessly only costs time, but skipping one wrongly would be a false success. So a finding that a
+stage is up to date expires when any of these happens:
 
-After that the host is checked again, up to the next stage that is known to differ. No finding outlives the run.
-Restarts that an interrupted run still owes are marked on the host, where the next drift check finds them.
+- The cluster or the facts from which its resources were computed are replaced.
+- Any program may have written to that host. A package or a command can change things that no resource describes.
+- A service changes on any host, if the stage requires a service to be ready. That service may depend on the other.
+- A sixth of the duration of the host's lock has passed. Only running a program on the host renews its lock.
+
+The host is then checked again, up to the next stage that is known to differ. No finding outlives the run. Restarts that
+an interrupted run has left undone are marked on the host, where the next drift check finds them.
 """
 
 from __future__ import annotations
@@ -32,7 +35,7 @@ from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 
 CHECKS_PER_LOCK = 6
-"""The time of a host's lock, divided by this, is how long a finding lasts: five minutes by default."""
+"""A finding lasts for the duration of a host's lock divided by this number. That is five minutes by default."""
 
 
 @frozen(kw_only=True)
@@ -42,20 +45,25 @@ class RunState:
     cluster: Cluster
     facts: Facts
     writes: int
+    """The run's count of programs that may have written to the host."""
     service_changes: int
+    """The run's count of changes to services, on all hosts."""
     time: float
 
 
 @frozen(kw_only=True)
 class StageFinding:
-    """What the check found in one stage of a host. It keeps no resources: a large cluster's take too much memory."""
+    """What the check found in one stage of a host.
+
+    It does not keep the resources, because those of a large cluster would take too much memory.
+    """
 
     checked_in: RunState
     results: Sequence[Result] = ()
     """Empty if the stage gives the host no resources."""
     notes: Sequence[str] = ()
     differs: bool = False
-    """Whether a program that writes would have anything to do, or the check could not tell."""
+    """Whether applying the stage would have anything to do. It is also true if the check could not tell."""
     notified: frozenset[str] = frozenset()
     """The services that the stage's changes would restart."""
     awaits_service: bool = False
@@ -72,14 +80,14 @@ class DriftCheck:
         self._steps = steps
         self._mode = mode
         self._findings: dict[str, dict[int, StageFinding]] = {host.name: {} for host in run.hosts}
-        """By host name and position, for the steps that the run has yet to take."""
+        """The findings by host name and by position of the step, for the steps that the run has not taken yet."""
         self._notified: dict[str, frozenset[str]] = dict.fromkeys(self._findings, frozenset())
-        """The services of each host that the stages reported so far would restart."""
+        """For each host, the services that the stages reported so far would restart."""
 
     def hosts_needing(self, position: int, cluster: Cluster) -> list[Host]:
-        """Return the hosts that a step has to be applied to, and add the results of all others to the report.
+        """Return the hosts that a step has to be applied to, and add the results of all other hosts to the report.
 
-        In a dry run, that is no host: all results come from the check.
+        In a dry run the list is empty, because all results come from the check.
         """
         run, stage = self._run, self._steps[position].stage
 
@@ -90,7 +98,8 @@ class DriftCheck:
         hosts = [host for host in run.alive if findings[host.name].results]
         needing = {host.name for host in hosts if self._needs_applying(findings[host.name])}
 
-        # Whether one member of a service may restart depends on the state of all the others at that moment.
+        # If one member of a replicated service needs the stage, include all of them. Whether one may restart depends on
+        # the state of all the others at that moment.
         role = stage.quorum_role or stage.rolling_role
         if needing and role:
             needing |= {host.name for host in hosts if host.has(role) or cluster.host(host.name).has(role)}
@@ -112,7 +121,7 @@ class DriftCheck:
         if then.cluster is not cluster or then.facts is not run.facts[host.name]:
             return False
 
-        # The other rules only keep a run that writes from skipping a stage.
+        # The remaining rules matter only if the finding would make a real run skip the stage.
         would_skip_stage = self._mode.write and finding.results and not finding.differs
         if not would_skip_stage:
             return True
@@ -142,23 +151,28 @@ class DriftCheck:
             by_step[later] = self._compute_resources(host, later, state)
 
         mode = Mode(write=False, before_writing=True) if self._mode.write else self._mode
-        mode = replace(mode, asks_members=False)  # a stage asks a service's members just before it restarts any
+        # The stage itself asks a service's members for their state, just before it restarts any.
+        mode = replace(mode, asks_members=False)
         resources = list(chain.from_iterable(by_step.values()))
         stage_name = self._steps[first].stage.name
         reader, error = run.check_stages(host, stage_name, resources, mode, self._notified[host.name])
 
-        # An earlier stage may remove the cause of a failed resource. If not, it fails again when it is applied.
+        # In a real run, ignore a failed resource for now, because an earlier stage may remove the cause. If it does
+        # not, the resource fails again when it is applied.
         if self._mode.write and reader.failed:
             error = None
         findings.update(_split_into_findings(by_step, reader, state, error))
 
-        # A run that writes drops the host at once. A dry run reports the error in the stage that it has interrupted,
-        # or in the first if it came after all results.
+        # A real run drops the host at once, so the error goes into the first stage. A dry run reports the error in the
+        # stage that it interrupted, or in the first stage if it came after all results.
         if error and (self._mode.write or not any(finding.error for finding in findings.values())):
             findings[first] = replace(findings[first], results=_mark_skipped(by_step[first]), error=error)
 
     def _list_steps_worth_checking(self, host: Host, start: int, cluster: Cluster) -> Iterator[int]:
-        """Yield the steps from `start` until one is known to need applying, which would outdate all later findings."""
+        """Yield the positions of the steps from `start` on, and stop before the first that is known to need applying.
+
+        Applying that step would make all later findings expire.
+        """
         for position in range(start, len(self._steps)):
             is_current = self._has_current_finding(host, position, cluster)
             if is_current and self._needs_applying(self._findings[host.name][position]):
@@ -171,7 +185,9 @@ class DriftCheck:
         return sorted(resources, key=is_shared) if self._mode.write else resources
 
     def _report_finding(self, host: Host, stage: str, finding: StageFinding) -> None:
-        """Add a finding to the report as the host's result for the stage. Raises its error, which drops the host."""
+        """Add a finding to the report as the host's result for the stage. If it has an error, raise that to drop the
+        host.
+        """
         self._run.add_results(host, stage, finding.results, finding.notes)
         self._notified[host.name] |= finding.notified
         if finding.error:
@@ -181,7 +197,10 @@ class DriftCheck:
 def _split_into_findings(
     by_step: Mapping[int, Sequence[Resource]], reader: ResultReader, state: RunState, error: TransportError | None
 ) -> Iterator[tuple[int, StageFinding]]:
-    """Divide the answer of one program among the steps whose resources it has checked."""
+    """Divide the results of one program among the steps that it has checked, and yield each position with its finding.
+
+    `by_step` has the resources of each step, in the order in which the program checked them.
+    """
     start = 0
     for position, resources in by_step.items():
         indices = range(start, start + len(resources))

@@ -1,4 +1,8 @@
-"""Names the cause of a failure, with what to do about it."""
+"""Recognises why something failed on a host, and builds an error with advice on what to do about it.
+
+A "cause" is a short id such as `no-space`, which also appears in reports. The table `SIGNS` finds it from the messages
+that the host's tools print, and has the advice ("fix") for each.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ KEEPS_EXITING = "keeps-ending"
 LOCK_LOST = "lock-lost"
 NO_SPACE = "no-space"
 _FIXED_BY_INSTALLING = (KEEPS_EXITING, "not-installed")
-"""The causes whose fix in SIGNS names a `{command}`."""
+"""The causes whose fix in SIGNS contains the placeholder `{command}`."""
 
 SIGNS: tuple[tuple[str, tuple[str, ...], str], ...] = (
     (
@@ -92,24 +96,29 @@ SIGNS: tuple[tuple[str, tuple[str, ...], str], ...] = (
         "the host's package sources do not contain it: check the repository and proxy settings of the inventory",
     ),
 )
-"""The id of each cause, what the host's tools print in that case, and the fix. The first match counts.
+"""For each cause: its id, the texts that the host's tools print in that case, and the fix. The first match wins.
 
-Causes without such a text are found by mesosctl's own programs, which name them by their ids.
+A cause without such texts is detected by mesosctl's own shell programs, which report its id.
 """
 
 
 def classify_failure(host: str, result: Result) -> TransportError:
-    """The error for a resource that failed on a host."""
+    """Return the error for a resource that failed on a host. For a service, it quotes the log line that says why."""
     cause, fix = _cause(result.message, result.cause) or ("resource", None)
     message = result.message
     if result.resource.startswith("service "):
-        said, _, faults = message.rpartition("\n\n")  # as services.sh prints them
+        # services.sh prints the error lines of the service's log after a blank line.
+        said, _, faults = message.rpartition("\n\n")
         message = _with_reason(said, faults.splitlines()) if said else message
     return TransportError(cause, f"{result.resource}: {message}", host=host, fix=fix)
 
 
 def why_not_locked(host: str, reason: str, named: str = "", holder: str = "") -> TransportError:
-    """The error for a host that could not be locked: another run has the lock, or it cannot be written."""
+    """Return the error for a host that could not be locked.
+
+    If another run has the lock, `holder` describes that run. Otherwise the lock could not be written: `reason` is the
+    host's message, and `named` is the id of the cause, if the host has reported one.
+    """
     if holder:
         return LockedError(host, Holder.parse(holder))
     cause, fix = _cause(reason, named) or ("locked", None)
@@ -117,7 +126,7 @@ def why_not_locked(host: str, reason: str, named: str = "", holder: str = "") ->
 
 
 def _cause(message: str, named: str = "") -> tuple[str, str] | None:
-    """The id of the cause and its fix: the cause that was named, or one that a message matches. None without either."""
+    """Return the id and the fix of the first cause that has the id `named` or whose text is in `message`, or None."""
     for cause, signs, fix in SIGNS:
         if cause == named or any(sign.lower() in message.lower() for sign in signs):
             return cause, fix.format(command="bootstrap")
@@ -125,20 +134,23 @@ def _cause(message: str, named: str = "") -> tuple[str, str] | None:
 
 
 def advised_for(command: str, failure: HostFailure) -> HostFailure:
-    """The failure with the fix for a command that installs and configures hosts in place of `bootstrap`."""
+    """Return the failure with a fix that tells the user to run `command`, where it would otherwise say `bootstrap`."""
     fixes = {cause: fix for cause, _, fix in SIGNS if cause in _FIXED_BY_INSTALLING}
     return replace(failure, fix=fixes[failure.cause].format(command=command)) if failure.cause in fixes else failure
 
 
 def why_exiting(host: str, service: str, faults: Sequence[str]) -> TransportError:
-    """The error for a service that keeps exiting, with the line of its log that says why."""
+    """Return the error for a service that keeps exiting. It quotes the one of the log lines `faults` that says why."""
     message = _with_reason("the service keeps exiting", faults).partition("\n")[0]
     result = Result(resource=f"service {service}", status=Status.FAILED, message=message, cause=KEEPS_EXITING)
     return classify_failure(host, result)
 
 
 def _with_reason(said: str, faults: Sequence[str]) -> str:
-    """What failed, why, and below that the rest of what a service said. A fault with a known cause says it best."""
+    """Return `message` with the most telling of the log lines `faults` added to its first line.
+
+    The other log lines follow at the end. A line that matches a known cause is preferred.
+    """
     why = reason([line for line in faults if _cause(line)] or faults)
     what, *others = said.splitlines()
     others += [line for line in faults if line != why]
@@ -146,7 +158,7 @@ def _with_reason(said: str, faults: Sequence[str]) -> str:
 
 
 def lost(host: str) -> TransportError:
-    """The error for a program whose output lacks its last line."""
+    """Return the error for a program on a host whose output ended before its last line."""
     return TransportError(
         "connection-lost",
         "the program on the host ended early: its shell was killed, or the connection was lost",
@@ -156,5 +168,5 @@ def lost(host: str) -> TransportError:
 
 
 def failure_of(error: TransportError, mask: Callable[[str], str]) -> HostFailure:
-    """An error as the report shows it."""
+    """Convert an error to the failure that the report shows, with secrets masked."""
     return HostFailure(cause=error.cause, message=mask(error.what), fix=error.fix or "")

@@ -1,6 +1,8 @@
-"""Gathers the facts of a host in one round trip, before any task says what the host needs.
+"""Gathers the facts of a host: its operating system, packages, services, ports, and what mesosctl has installed.
 
-The `*.sh` files of the package `facts` are the program; `FactsReader` and the modules there read its lines.
+Every run does this first, in one round trip per host, because the desired state depends on the facts. The `*.sh` files
+of the package `facts` are joined into one program, which prints lines of the form `NONCE KEY VALUE`. `FactsReader` and
+the modules of that package parse them into a `Facts`.
 """
 
 from __future__ import annotations
@@ -60,9 +62,9 @@ TOPICS = {
     "disks": disks,
     "proxy": proxy,
 }
-"""Each is a module and a program of the package `facts`."""
+"""The topics for which the package `facts` has both a Python module and a `.sh` file of that name."""
 IDENTITY = ("identity", "authorities", "record")
-"""Programs that come last, and need no variables of their own."""
+"""The `.sh` files that come last in the program, and need no variables of their own."""
 
 
 def gather(
@@ -75,11 +77,13 @@ def gather(
     prerequisites: bool = True,
     awaited: Awaited = unheard,
 ) -> Facts:
-    """The facts of a host.
+    """Run the facts program on a host, and return its facts.
 
-    With a `lock` the host's lock is taken first, because a run that changes the host follows. Of the extras, `deep`
-    gathers `PREFLIGHT` and `OCCUPANTS`, and with `prerequisites` also `PREREQUISITES`. Raises TransportError if the
-    host is locked, or if its answer is incomplete. For `awaited` see `ResultReader`.
+    With a `lock`, the host is locked first, for a run that will change it. `awaited` is called if the program has to
+    wait for that lock.
+
+    `deep` also gathers the costly facts `Extra.PREFLIGHT` and `Extra.OCCUPANTS`, and with `prerequisites` also
+    `Extra.PREREQUISITES`. Raises TransportError if the host is locked or its output is incomplete.
     """
     nonce = secrets.token_hex(8)
     reader = FactsReader(nonce, awaited)
@@ -98,6 +102,7 @@ def gather(
 
 
 def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, deep: bool, prerequisites: bool) -> str:
+    """Return the sh program that prints a host's facts. It begins with the variables that the `.sh` files expect."""
     users = sorted({"root", host.ssh.user, *cluster.proxy.users})
     head = {
         "deep": str(int(deep)),
@@ -113,6 +118,7 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
     }
     for topic in TOPICS.values():
         head |= topic.variables(cluster, host)
+
     variables = " ".join(f"{name}={shlex.quote(value)}" for name, value in head.items())
     body = [f"{variables}\n", _script(), certificate_expiry.question(cluster)]
     if deep:
@@ -122,27 +128,32 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
 
 @functools.cache
 def _script() -> str:
+    """Return the `.sh` files of the package `facts` as one text, without comments and indentation."""
     folder = importlib.resources.files(facts)
     names = ("host", "ownership", "firewall", *TOPICS, *IDENTITY)
     return unindented(without_comments("".join(folder.joinpath(f"{name}.sh").read_text() for name in names)))
 
 
 class FactsReader(PrintedValues):
-    """Collects the lines of a facts program."""
+    """Collects the lines that the facts program prints, and converts them to a `Facts`."""
 
     def __init__(self, nonce: str, awaited: Awaited = unheard) -> None:
         super().__init__(nonce)
         self._awaited = awaited
         self._asked_at = time.time()
         self.clock = self.clock_uncertainty = 0.0
-        """As in `Facts`. They are valid only if the reader was created before the program was sent."""
+        """The offset of the host's clock and its uncertainty, as in `Facts`.
+
+        They are valid only if this reader was created before the program was sent.
+        """
 
     @property
     def locked(self) -> str:
-        """The reason why the host's lock could not be taken, "" if it was taken."""
+        """The reason why the host's lock could not be taken, or "" if it was taken."""
         return self.first("lock").partition(" ")[2]
 
     def line(self, line: str) -> None:
+        """Store a line. Also report at once if the program waits for the lock, and time the host's clock reading."""
         super().line(line)
         if line.startswith(f"{self._prefix}awaited "):
             self._awaited(self.first("awaited"))
@@ -152,13 +163,14 @@ class FactsReader(PrintedValues):
             self.clock_uncertainty = max(0.0, answered_at - self._asked_at)
 
     def facts(self) -> Facts:
-        """The facts, once the program has ended."""
+        """Return the facts that the collected lines describe. Call this after the program has ended."""
         os_id, version, codename, like = [*self.first("os").split("|"), "", "", "", ""][:4]
         kernel = self.first("kernel").split()
         selinux = {"1": "enforcing", "0": "permissive"}.get(self.first("selinux"))
         configured = self.first("selinux_config")
         family = _family(os_id, like)
         manager = _manager(family, self.all("manager"))
+
         return Facts(
             os_id=os_id,
             os_version=version,
@@ -234,6 +246,7 @@ class FactsReader(PrintedValues):
 
 
 def _family(os_id: str, like: str) -> str:
+    """Return `debian`, `redhat` or "", from the fields ID and ID_LIKE of /etc/os-release."""
     names = {os_id, *like.split()}
     if names & {"debian", "ubuntu"}:
         return "debian"
@@ -241,20 +254,26 @@ def _family(os_id: str, like: str) -> str:
 
 
 def _manager(family: str, installed: list[str]) -> str:
-    """The family's own package manager. The other family's may be installed as a tool."""
+    """Return the installed package manager that belongs to the OS family, or else any installed one.
+
+    A host may have the other family's package manager too, as a mere tool.
+    """
     own = [name for name in installed if (name == "apt") is (family == "debian")]
     return next(iter(own or installed), "")
 
 
 @functools.lru_cache(maxsize=64)  # hosts with the same packages share the set
 def _installed(listing: str) -> frozenset[str]:
-    """The installed packages among words of the form `STATUS:NAME`."""
+    """Return the names of the installed packages from words of the form `STATUS:NAME`.
+
+    The result is cached, so that hosts with the same packages share one set in memory.
+    """
     words = (word.partition(":") for word in listing.split())
     return frozenset(sys.intern(name) for status, _, name in words if status == "installed")
 
 
 def parse_listener(value: str) -> ListeningPort:
-    """A line of `ss -ltnp`: the local address and, for root, users:(("name",pid=1,fd=3))."""
+    """Parse a listener from `ss -ltnp`: its local address and, if run as root, `users:(("name",pid=1,fd=3))`."""
     local, _, users = value.partition(" ")
     address, _, port = local.rpartition(":")
     process = re.search(r'"([^"]*)",pid=(\d+)', users)
@@ -263,24 +282,24 @@ def parse_listener(value: str) -> ListeningPort:
 
 
 def _load_per_cpu(value: str) -> float:
-    """Read `LOAD PROCESSORS` of deep_facts.sh. It is 0 if the host did not report both."""
+    """Return the load per processor from `LOAD PROCESSORS` of deep_facts.sh, or 0 if the host did not report both."""
     load, _, processors = value.partition(" ")
     return float(load) / int(processors) if processors.isdigit() and int(processors) else 0.0
 
 
 def _mount(value: str) -> tuple[str, Mount]:
-    """`OPTIONS POINT DIRECTORY` of prerequisites.sh."""
+    """Parse `OPTIONS POINT DIRECTORY` from prerequisites.sh into the directory and the mount that contains it."""
     options, point, directory = value.split(" ", 2)
     return directory, Mount(point, frozenset(options.split(",")))
 
 
 def parse_knock(value: str) -> tuple[tuple[str, int], str]:
-    """`ADDRESS PORT HOW` of deep_facts.sh."""
+    """Parse a connection attempt of deep_facts.sh, `ADDRESS PORT RESULT`, into `((address, port), result)`."""
     address, port, how = value.split()
     return (address, int(port)), how
 
 
 def _socket(value: str) -> ListeningPort:
-    """A listening socket of /proc/net/tcp: hexadecimal address and port, without the process."""
+    """Parse a listening socket from /proc/net/tcp, which has a hexadecimal address and port, and no process."""
     address, _, port = value.rpartition(":")
     return ListeningPort(int(port, 16), address, "", 0)

@@ -1,6 +1,8 @@
-"""Applies resources to one host: compiles the program, has it run there, and reads its results.
+"""Checks or applies a list of resources on one host.
 
-The caller provides the connection: that of a run, or Ansible's.
+A resource is one piece of desired state, such as a file or a service. `HostProgram` compiles the resources into a sh
+program, runs it on the host, and reads the results from its output. The caller provides the function that runs it, over
+mesosctl's own SSH connection or over Ansible's.
 """
 
 from __future__ import annotations
@@ -14,12 +16,14 @@ from mesosctl.resources.reader import Awaited, Finished, ResultReader, Started, 
 from mesosctl.resources.types import Resource
 
 Execute = Callable[[str, Callable[[str], None]], None]
-"""Runs a sh program on the host as root, and passes on each line that it prints. Raises MesosctlError."""
+"""A function that runs a sh program on the host as root, and passes each line of output to a callback.
+
+It raises MesosctlError on failure.
+"""
 
 
 class HostProgram:
-    """The program that checks or changes a host's resources. For the options see `compile_program` and
-    `ResultReader`."""
+    """A compiled program that checks or changes a host's resources, together with the reader of its output."""
 
     def __init__(
         self,
@@ -36,11 +40,17 @@ class HostProgram:
         finished: Finished = unheard,
         awaited: Awaited = unheard,
     ) -> None:
+        """Compile the program. Nothing is sent yet.
+
+        `mode`, `step_timeout`, `lock`, `unlock` and `dirty` are described at `compile_program`. `mask` and the
+        callbacks `started`, `finished` and `awaited` are described at `ResultReader`.
+        """
         nonce = secrets.token_hex(8)
         self._host = host
         self._program = compile_program(
             resources, mode, nonce=nonce, step_timeout=step_timeout, lock=lock, unlock=unlock, dirty=dirty
         )
+
         self.reader = ResultReader(
             resources,
             nonce,
@@ -53,8 +63,10 @@ class HostProgram:
         )
 
     def run(self, execute: Execute) -> ResultReader:
-        """Run the program. Raises TransportError if the host is locked, a resource failed, or the answer is
-        incomplete."""
+        """Run the program, and return the reader with its results.
+
+        Raises TransportError if the host is locked, a resource has failed, or the output is incomplete.
+        """
         reader = self.reader
         execute(self._program, reader.line)
         if reader.locked:

@@ -1,7 +1,8 @@
-"""`--limit`: restricts a run to hosts, roles or stages.
+"""Parses the option `--limit`, which restricts a run to some hosts, roles or stages.
 
-A limit is a comma-separated list of host names (`m1`, with `*` and `?` as in the shell), role names (`agent`) and stage
-names (`prepare`); several of one kind add up, and different kinds narrow each other.
+Its value is a comma-separated list of host names (`m1`, with `*` and `?` as in the shell), role names (`agent`) and
+stage names (`prepare`). Names of the same kind add up. Names of different kinds narrow each other down: `m*,agent`
+selects the hosts that match `m*` and are agents.
 """
 
 from __future__ import annotations
@@ -19,14 +20,17 @@ _ROLES = {"slave": Role.AGENT, **{role.value: role for role in GIVEN_ROLES}}
 
 @frozen()
 class Limit:
-    """The hosts and stages (None: all) that a run is restricted to."""
+    """The hosts and stages that a run is restricted to. If `stages` is None, all stages run."""
 
     hosts: tuple[Host, ...]
     stages: frozenset[str] | None
 
 
 def parse(words: Iterable[str], cluster: DeclaredCluster, stages: Sequence[str] = ()) -> Limit:
-    """The limit that `words` (each a comma-separated list) describe. Raises UsageError for an unknown name."""
+    """Return the limit that the values of `--limit` describe. Without any values, it selects everything.
+
+    `stages` are the stage names that the command accepts. Raises UsageError for an unknown name, or if no host is left.
+    """
     names = [name.strip() for word in words for name in word.split(",") if name.strip()]
     wanted_hosts: set[str] = set()
     wanted_roles: set[Role] = set()

@@ -1,4 +1,8 @@
-"""Passes the events of a run's threads on to its listener, one at a time."""
+"""Serialises the progress events of a run, which works on each host in a separate thread.
+
+A `ReportListener`, such as the live display on the terminal, receives those events. `SerialListener` wraps it with a
+lock, so that it need not be thread-safe itself.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ class SerialListener:
     def __init__(self, listener: ReportListener) -> None:
         self._listener = listener
         self.turn = threading.Lock()
-        """Whoever else writes to the screen from a host's thread holds this too."""
+        """The lock. Any other code that writes to the screen from a host's thread must hold it too."""
 
     def stage_started(self, stage: str, hosts: list[str]) -> None:
         with self.turn:
@@ -32,7 +36,7 @@ class SerialListener:
         self.results(host, stage, (result,))
 
     def results(self, host: str, stage: str, results: Sequence[Result]) -> None:
-        """Several results, without those of another host in between."""
+        """Pass on several results, without any events of another host in between."""
         with self.turn:
             for result in results:
                 self._listener.result(host, stage, result)

@@ -1,9 +1,11 @@
-"""Locks that allow one operation at a time on a cluster.
+"""The locks that allow only one operation at a time on a cluster.
 
-There are two: a file lock on the control machine, which ends with the process that holds it, and a lock with owner and
-expiry on every host (resources/lock.sh). A host's lock that was left by a killed run with the same file lock is taken
-over at once, because the file lock proves that no such run is alive. Any other is respected until it expires, or until
-`mesosctl unlock` releases it.
+There are two kinds. The control machine, where mesosctl runs, has a file lock that ends with the process that holds it.
+Every host has a lock with an owner and an expiry time, which the shell programs take and renew (resources/lock.sh).
+
+If a killed run has left a host's lock behind, a later run that holds the same file lock takes it over at once. The file
+lock proves that the earlier run is dead. Any other lock on a host is respected until it expires, or until `mesosctl
+unlock` releases it.
 """
 
 from __future__ import annotations
@@ -32,9 +34,12 @@ from mesosctl.resources.reader import unheard
 from mesosctl.transport import TransportError
 
 CUT_OFF = ("interrupted", "timeout", "connection-lost")
-"""Causes of a failure after which a program may still work on the host. It releases the lock when it ends."""
+"""The causes of a failure after which the program may still be running on the host.
+
+Such a program releases the host's lock itself when it ends.
+"""
 NOT_ROOT = ("sudo-password", "sudo-refused", "no-shell", "wrong-user", "password-expired", "account-expired")
-"""Causes of a failure before the program has started, and so before it could take the lock."""
+"""The causes of a failure that happens before the program starts, and so before it could take the host's lock."""
 
 
 class LocalLock:
@@ -65,6 +70,7 @@ def refuse_if_locked(cluster: DeclaredCluster) -> None:
 
 
 def _flock(file: TextIO, kind: int, cluster: DeclaredCluster) -> None:
+    """Take the file lock without waiting. If another process has it, close the file and raise RefusedError."""
     try:
         fcntl.flock(file, kind | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -78,8 +84,11 @@ def _flock(file: TextIO, kind: int, cluster: DeclaredCluster) -> None:
 
 
 class ClusterLock:
-    """The locks of one operation: the control machine's from construction until `release`, and those that its runs take
-    on hosts, which last `seconds` unless a program renews them. `warn` gets what the operator should know at once."""
+    """The locks of one operation: the control machine's file lock, and the locks that it takes on hosts.
+
+    The file lock is held from construction until `release`. A host's lock lasts for `seconds`, unless a program renews
+    it. `warn` prints messages that the operator should see at once.
+    """
 
     def __init__(
         self, cluster: DeclaredCluster, run_id: str, action: str, seconds: int, warn: Callable[[str], None] = unheard
@@ -88,19 +97,25 @@ class ClusterLock:
         self.on_host = host_lock(cluster, run_id, action, seconds)
         self.warn = warn
         self.hosts: dict[str, Host] = {}
-        """The hosts whose lock may have yet to be released, by name."""
+        """The hosts that may still have our lock, and so must be unlocked at the end, by name."""
         self.held: set[str] = set()
-        """Those of them that are known to be locked. An operation that reboots a host removes it from here."""
+        """The names of the hosts that are known to have our lock. An operation that reboots a host removes its name."""
         self._lost_on = ""
 
     @contextmanager
     def during(self, host: Host, *, unlock: bool = False) -> Iterator[Lock]:
-        """The lock for one program, which the body runs. Raises TransportError once any host's lock has been lost."""
+        """Provide the lock for one program on `host`, which the body of the `with` runs, and record what became of it.
+
+        `unlock` says that the program releases the lock when it ends. Once the lock on any host has been lost, this
+        raises TransportError for every host.
+        """
         if self._lost_on:
             raise why_not_locked(host.name, f"this run has lost its lock on {self._lost_on}", LOCK_LOST)
+
         was_held, is_first = host.name in self.held, host.name not in self.hosts
         self.hosts[host.name] = host
         self.held.discard(host.name)
+
         try:
             yield replace(self.on_host, held=was_held)
         except TransportError as error:
@@ -111,13 +126,14 @@ class ClusterLock:
             elif was_held and not unlock and error.cause not in CUT_OFF:
                 self.held.add(host.name)
             raise
+
         if unlock:
             del self.hosts[host.name]
         else:
             self.held.add(host.name)
 
     def awaiting(self, host: Host, holder: str) -> None:
-        """Tell the operator that a host waits for a program that an interrupted run has left."""
+        """Tell the operator that a host is waiting for a program that an interrupted run has left running there."""
         leftover = Holder.parse(holder)
         self.warn(f"{host.name}: waiting up to 2 minutes for {leftover.work}, left by {leftover}")
 
@@ -126,7 +142,7 @@ class ClusterLock:
 
 
 def host_lock(cluster: DeclaredCluster, run_id: str, action: str, seconds: int) -> Lock:
-    """The lock that a run of this process takes on a host."""
+    """Return the description of the lock that a run of this process takes on each host."""
     # Runs with another state folder do not share the file lock, so they count as another control machine.
     file = hashlib.sha256(os.fsencode(ClusterState(cluster.state_dir).lock.resolve())).hexdigest()[:8]
     machine = f"{_machine()}-{os.getuid()}-{file}"
@@ -134,12 +150,14 @@ def host_lock(cluster: DeclaredCluster, run_id: str, action: str, seconds: int) 
 
 
 def release_program(run_id: str) -> str:
-    """The step that releases a run's lock on a host. It prints `held_by` if a program of the run is still at work."""
+    """Return shell code that releases a run's lock on a host. It prints `held_by` if a program of the run still
+    runs.
+    """
     return f"unlock {shlex.quote(run_id)}\n"
 
 
 def is_running_here(holder: Holder) -> bool:
-    """Whether a live process of this machine has that lock, whatever its user and state folder."""
+    """Return whether the lock's holder is another live process on this machine, under any user and state folder."""
     if not holder.client or not holder.control_machine.startswith(f"{_machine()}-"):
         return False
     try:
@@ -152,12 +170,14 @@ def is_running_here(holder: Holder) -> bool:
 
 
 def owner() -> str:
-    """The operator as others see them: user@machine."""
+    """Return the operator as other people see them in locks and logs: `user@machine`."""
     return f"{getpass.getuser()}@{socket.gethostname()}"
 
 
 def _machine() -> str:
-    """An id of this machine. It includes the name, because containers of one image may share a machine id."""
+    """Return an id of this machine. It includes the host name, because containers of one image may share a machine
+    id.
+    """
     try:
         machine = Path("/etc/machine-id").read_text().strip()
     except OSError:

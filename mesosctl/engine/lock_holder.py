@@ -1,4 +1,8 @@
-"""Who holds the lock of a host, as `say_holder` in resources/lock.sh reports it."""
+"""Describes who holds the lock on a host, and builds the messages for a run that finds hosts locked.
+
+A run locks each host that it changes, so that two operators cannot change it at once (see `lock.py`). If the lock is
+taken, `say_holder` in resources/lock.sh prints a line about its holder, which `Holder.parse` reads.
+"""
 
 from __future__ import annotations
 
@@ -11,26 +15,28 @@ from mesosctl.support.text import host_list, plural
 from mesosctl.transport import TransportError
 
 UNLOCK = "wait for it to finish. If that mesosctl was killed or its machine is off: mesosctl unlock"
+"""The advice if another operator's run holds the lock."""
 FINISHING = "wait until that program has finished: ending it could leave the host half changed"
+"""The advice if an interrupted run from this machine has left a program running on the host."""
 
 
 @frozen(kw_only=True)
 class Holder:
-    """Earlier releases record no `client`, `since`, `action` and `step`."""
+    """The run that holds a host's lock. Earlier releases do not record `client`, `since`, `action` and `step`."""
 
     run: str
     owner: str
     control_machine: str = ""
     client: int | None = None
-    """The process of mesosctl on its control machine."""
+    """The PID of mesosctl on the holder's control machine."""
     since: float | None = None
-    """By this machine's clock, as is `expires`."""
+    """When the lock was taken. This and `expires` are converted to this machine's clock."""
     expires: float = 0.0
     action: str = ""
     program: int | None = None
-    """A process of the run that is at work on the host."""
+    """The PID of the run's shell program on the host, if one is still running."""
     step: str = ""
-    """The resource that this process works on."""
+    """The resource that this program is working on."""
 
     @classmethod
     def parse(cls, text: str) -> Holder:
@@ -53,7 +59,7 @@ class Holder:
 
     @property
     def work(self) -> str:
-        """What its program does."""
+        """A description of what the run's program is doing on the host."""
         return f"{self.step or 'a program'} (process {self.program})"
 
 
@@ -66,7 +72,7 @@ class LockedError(TransportError):
 
 
 def by_run(holders: Mapping[str, Holder]) -> list[tuple[Holder, list[str]]]:
-    """Each run once, with its hosts, given the holders by host."""
+    """Group the holders of several hosts by run. Return each run's earliest holder, with the names of its hosts."""
     hosts: dict[str, list[str]] = {}
     for name, holder in holders.items():
         hosts.setdefault(holder.run, []).append(name)
@@ -77,7 +83,7 @@ def by_run(holders: Mapping[str, Holder]) -> list[tuple[Holder, list[str]]]:
 
 
 def locks_text(holders: Mapping[str, Holder]) -> str:
-    """A line for each run, and one for each of the first programs that are at work."""
+    """Return a line for each run that holds locks, and lines for the first few hosts on which a program still runs."""
     lines = [
         f"{host_list(names, 60)} {'is' if len(names) == 1 else 'are'} locked by {holder}"
         for holder, names in by_run(holders)
@@ -89,12 +95,18 @@ def locks_text(holders: Mapping[str, Holder]) -> str:
 
 
 def locked_out(holders: Mapping[str, Holder], control_machine: str) -> RefusedError:
-    """The refusal of a run from `control_machine`. A lock from that same machine means a leftover program."""
+    """Return the error for a run from `control_machine` that finds hosts locked.
+
+    If all locks come from that same machine, an interrupted run has left programs running, and the advice is to wait.
+    """
     is_leftover = all(holder.control_machine == control_machine for holder in holders.values())
     return RefusedError(locks_text(holders), fix=FINISHING if is_leftover else UNLOCK)
 
 
 def _moment(moment: float) -> str:
+    """Return a past time for a message: the time of day and how long ago it was, or after two hours the date and
+    time.
+    """
     seconds = max(0, round(time.time() - moment))
     age = plural(seconds, "second") if seconds < 120 else plural(seconds // 60, "minute")
     if seconds >= 7200:

@@ -1,7 +1,8 @@
-"""Proves that a host still accepts SSH logins after its packages have changed.
+"""Checks that a host still accepts SSH logins after its packages have changed.
 
-An upgraded library can break sshd while the run's own connection keeps working. So a second login is tried while the
-first is open, and hosts whose libraries may be upgraded wait for a canary of their kind.
+An upgraded library can break sshd while the run's own connection keeps working. So after a package change, a second
+login is tried while the first is still open. If it fails, no packages are changed on any further host. To limit the
+damage, hosts whose libraries may be upgraded wait until one similar host (a canary) has passed this check.
 """
 
 from __future__ import annotations
@@ -23,13 +24,17 @@ TIMEOUT = 60.0
 
 
 def waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Sequence[Resource]]) -> list[list[Host]]:
-    """The hosts that go first, and those that wait for a host with the same system and the same upgrades."""
+    """Split the hosts into those that go first and, if there are any, those that wait for them.
+
+    A host waits if its packages may upgrade libraries, and an earlier host has the same system and the same upgrades.
+    """
     first: list[Host] = []
     waiting: list[Host] = []
     kinds: set[object] = set()
     for host in hosts:
         if _packages(resources[host.name]) and (facts := run.facts.get(host.name)) and Extra.PACKAGES.is_in(facts):
-            # Debian's packages declare which libraries they work with, so only a known upgrade is worth the wait.
+            # Debian's packages declare which libraries they work with, so there only a known upgrade is a risk. On the
+            # RHEL family, a package with unknown effects is one too.
             is_at_risk = facts.packages.upgraded or (facts.family == "redhat" and facts.packages.unforeseen)
             kind = (facts.os_id, facts.os_version, facts.packages.upgraded, facts.packages.unforeseen)
             (waiting if is_at_risk and kind in kinds else first).append(host)
@@ -41,21 +46,27 @@ def waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Sequence[Reso
 
 @contextmanager
 def around(run: Run, host: Host, stage: str, resources: Sequence[Resource]) -> Iterator[None]:
-    """Guard a block that applies resources to a host. Raises TransportError."""
+    """Wrap the code that applies `resources` to a host, and test a new SSH login afterwards if packages have changed.
+
+    Raises TransportError if that login fails. It also raises beforehand, without changing anything, if packages are
+    about to change and another host has already lost its login.
+    """
     packages = _packages(resources)
     if not packages:
         yield
         return
+
     _hold_back(run, host, packages)
     results, ids = run.stage_report(host, stage).results, {item.id for item in packages}
     try:
         yield
     except TransportError as error:
-        # a failed installation may have upgraded some packages, too
+        # Test the login anyway, because a failed installation may have upgraded some packages.
         touched = any(result.resource in ids and result.status in (Status.CHANGED, Status.FAILED) for result in results)
         if touched and any(result.status is Status.FAILED for result in results):
             _log_in(run, host, f"\nThe stage also failed: {error.what}")
         raise
+
     if any(result.resource in ids and result.status is Status.CHANGED for result in results):
         _log_in(run, host)
 
@@ -65,6 +76,7 @@ def _packages(resources: Sequence[Resource]) -> list[Resource]:
 
 
 def _hold_back(run: Run, host: Host, packages: Sequence[Resource]) -> None:
+    """Raise TransportError if another host has lost its login, and a dry run shows that packages would change here."""
     lost = next((name for name, failure in run.report.failures.items() if failure.cause == LOGIN_LOST), "")
     if lost and any(result.status is Status.PENDING for result in run.dry_run(host, packages).results.values()):
         raise TransportError(
@@ -76,6 +88,10 @@ def _hold_back(run: Run, host: Host, packages: Sequence[Resource]) -> None:
 
 
 def _log_in(run: Run, host: Host, besides: str = "") -> None:
+    """Open a new SSH connection and run an empty program. If that fails, raise an error with advice for the repair.
+
+    `extra_message` is appended to the error's message.
+    """
     try:
         connection = run.transport.connect(host)
         try:
@@ -85,6 +101,7 @@ def _log_in(run: Run, host: Host, besides: str = "") -> None:
     except TransportError as error:
         if error.cause == "interrupted":
             raise
+
         facts = run.facts.get(host.name)
         upgrade = "apt-get install openssh-server" if facts and facts.family == "debian" else "dnf upgrade 'openssh*'"
         raise TransportError(
@@ -97,7 +114,7 @@ def _log_in(run: Run, host: Host, besides: str = "") -> None:
 
 
 def _complaint(run: Run, host: Host) -> str:
-    """What sshd says about itself, asked over the connection that is still open."""
+    """Run `sshd -t` over the connection that is still open, and return its complaint, or "" if it has none."""
     with suppress(TransportError):
         done = run.connection(host).run("PATH=$PATH:/usr/sbin; sshd -t\n", lambda line: None, timeout=TIMEOUT)
         if done.exit_status:

@@ -1,4 +1,8 @@
-"""Runs small read-only programs on the hosts, and reads their answers: keyed lines `NONCE KEY VALUE`."""
+"""Runs small read-only shell scripts on the hosts of a run, and returns what they print.
+
+A script reports values with `tell KEY VALUE`, which prints the line `NONCE KEY VALUE`. The random nonce separates these
+lines from any other output. A `PrintedValues` collects them by key.
+"""
 
 from __future__ import annotations
 
@@ -14,8 +18,11 @@ from mesosctl.model import Host
 def ask(
     run: Run, stage: str, body: Callable[[Host], str], *, hosts: Sequence[Host] | None = None
 ) -> dict[str, PrintedValues]:
-    """Run a program on the run's hosts (or some of them), and return the answers by host. A host that fails drops out
-    of the run."""
+    """Run the script that `body` returns for each host, in parallel, and return the printed values by host name.
+
+    By default all hosts that have not failed are asked. A host that fails now is dropped from the run, and has no entry
+    in the result.
+    """
     answers: dict[str, PrintedValues] = {}
 
     def work(host: Host) -> None:
@@ -26,5 +33,8 @@ def ask(
 
 
 def ask_one(run: Run, host: Host, body: str, answer_of: Callable[[str], Kind], *, timeout: float) -> Kind:
-    """The answer of one host; `answer_of` makes an empty one for a nonce. Raises TransportError."""
+    """Run a script on one host, and return what it printed. Raises TransportError.
+
+    `answer_of` is the class that collects the lines, or another function that creates a collector for a nonce.
+    """
     return answer_to([body], host.name, partial(run.connection(host).run, timeout=timeout), answer_of)

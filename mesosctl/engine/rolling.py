@@ -1,11 +1,13 @@
-"""The order in which the members of a voting service (ZooKeeper, masters) restart, so that it keeps its quorum.
+"""Decides the order in which hosts restart a service, so that the cluster stays available.
 
-While fewer than a majority serve there is nothing to lose: all start together. Otherwise members that do not serve
-start first, then the others one at a time, the leader last, each only while enough others serve. A dry run of
-the stage on all members precedes; the decisions here are pure.
+`stage.py` first makes a dry run on all hosts, and then acts on the decisions of the pure functions here.
 
-Other services restart on one host first, then on a tenth of the others at a time. The first host whose service does not
-come up ends the sequence, so that a configuration that the program refuses takes down as few as possible.
+A service that needs a quorum (ZooKeeper, the masters) has "members". If fewer than a majority of them are serving,
+there is nothing to lose, and all start together. Otherwise the members that are not serving start first. The others
+then restart one at a time, with the leader last, and each only while enough others are serving.
+
+Any other service restarts on one host first (the canary), and then on a tenth of the other hosts at a time. The first
+host whose service does not come up ends the sequence, so that a bad configuration takes down as few hosts as possible.
 """
 
 from __future__ import annotations
@@ -19,27 +21,30 @@ from mesosctl.support.frozen import frozen
 from mesosctl.tasks.status import majority
 
 BATCHES = 10
-"""In how many batches the hosts after the first are restarted, at most."""
+"""The maximum number of batches in which the hosts after the canary are restarted."""
 
 
 @frozen()
 class RollingMember:
-    """A host in the dry run: its mode ("" while it takes no part), and whether its service must restart."""
+    """The state of one host's service, as the dry run found it."""
 
     mode: str
+    """The member's part in the service, such as `leader` or `follower`, or "" if it is not serving."""
     restarts: bool
+    """Whether the service must restart."""
     obstacle: str = ""
-    """Why the restart would do harm, "" if it would not."""
+    """Why the restart would do harm, or "" if it would not."""
     ends_tasks: bool = False
+    """Whether the restart stops the tasks that run on the host."""
 
 
 def deciding(resources: Sequence[Resource]) -> list[Resource]:
-    """The resources of a stage that the dry run needs: services, and what causes or prevents their restart."""
+    """Return the resources that the dry run needs: the services, and whatever causes or prevents their restart."""
     return [resource for resource in resources if resource.notify or isinstance(resource, Service | Obstacle)]
 
 
 def member(dry_run: ResultReader) -> RollingMember:
-    """A host of the stage as the dry run found it."""
+    """Return the state of a host's service from the results of its dry run."""
     restarts = any(
         result.status is Status.PENDING and Action.RESTART in result.actions for result in dry_run.results.values()
     )
@@ -48,14 +53,17 @@ def member(dry_run: ResultReader) -> RollingMember:
         for index, result in dry_run.results.items()
         if isinstance(dry_run.resources[index], Obstacle) and result.status is Status.PENDING
     )
+
     mode = next((mode for mode in dry_run.members.values() if mode), "")
     ends_tasks = restarts and any(isinstance(item, Service) and item.ends_tasks for item in dry_run.resources)
     return RollingMember(mode=mode, restarts=restarts, obstacle=next(obstacles, ""), ends_tasks=ends_tasks)
 
 
 def order(members: Mapping[str, RollingMember], needed: int) -> tuple[list[str], list[str]]:
-    """Divide hosts into those that restart together, and those that follow one at a time. `needed` is how many must
-    serve, 0 if there is no quorum to lose."""
+    """Return the hosts that go first and together, and those that then restart one at a time, with the leader last.
+
+    `needed` is how many members must be serving, or 0 if the service needs no quorum.
+    """
     serving = [name for name, item in members.items() if item.mode]
     if len(serving) < needed:
         return list(members), []
@@ -65,26 +73,33 @@ def order(members: Mapping[str, RollingMember], needed: int) -> tuple[list[str],
 
 
 def canary(members: Mapping[str, RollingMember]) -> tuple[list[str], list[str]]:
-    """The hosts that go first, only one of them with a restart, and the hosts whose restart waits for that one."""
+    """Return the hosts that go first, and the hosts that wait for them.
+
+    The first group has one host that restarts (the canary), and all hosts that need no restart.
+    """
     restarting = [name for name, item in members.items() if item.restarts]
     return [name for name in members if name not in restarting[1:]], restarting[1:]
 
 
 def batches(names: Sequence[str]) -> list[Sequence[str]]:
-    """The hosts that follow the first, a tenth of them at a time."""
+    """Split the hosts that follow the canary into batches of a tenth of them."""
     size = max(1, -(-len(names) // BATCHES))
     return [names[start : start + size] for start in range(0, len(names), size)]
 
 
 def turns(members: Mapping[str, RollingMember]) -> list[Sequence[str]]:
-    """All hosts in the groups that go together: the canary's, then the batches. One that ends tasks goes alone."""
+    """Return all hosts in the groups that are changed together, in order.
+
+    The canary's group comes first, and then the batches. Each host whose restart stops tasks comes last, in a group of
+    its own.
+    """
     first, others = canary({name: item for name, item in members.items() if not item.ends_tasks})
     alone = [[name] for name, item in members.items() if item.ends_tasks]
     return [turn for turn in (first, *batches(others), *alone) if turn]
 
 
 def left_alone(obstacle: str) -> HostFailure:
-    """Why a host is not restarted, although its configuration has changed."""
+    """Return the failure of a host that is not restarted despite a new configuration, because it would do harm."""
     return HostFailure(
         cause="restart-unsafe",
         message=f"not restarted: {obstacle}",
@@ -93,7 +108,7 @@ def left_alone(obstacle: str) -> HostFailure:
 
 
 def held_back(failed: str) -> HostFailure:
-    """Why no other host restarts after one that did not come up."""
+    """Return the failure of a host that is not restarted, because the service did not come up on the host `failed`."""
     return HostFailure(
         cause="held-back",
         message=f"not restarted: {failed} did not start with the new configuration; this host keeps the old one",
@@ -103,7 +118,9 @@ def held_back(failed: str) -> HostFailure:
 
 
 def tasks_spared(failed: str) -> HostFailure:
-    """Why no other host's tasks are ended after a failure."""
+    """Return the failure of a host whose restart would stop tasks, and is skipped because the host `failed` has
+    failed.
+    """
     return HostFailure(
         cause="held-back",
         message=f"not restarted, because {failed} failed; this host keeps its tasks and the old configuration",
@@ -112,7 +129,10 @@ def tasks_spared(failed: str) -> HostFailure:
 
 
 def unsafe(host: str, members: Mapping[str, RollingMember], voters: int) -> HostFailure | None:
-    """Why restarting this member now would cost the quorum, or None if it would not."""
+    """Return a failure if restarting this member now would cost the quorum, and otherwise None.
+
+    With fewer than three `voters` any restart costs the quorum, so it is allowed.
+    """
     others = sum(bool(item.mode) for name, item in members.items() if name != host)
     if voters < 3 or others >= majority(voters):
         return None

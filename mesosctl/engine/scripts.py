@@ -1,6 +1,7 @@
-"""Reads and runs the small sh programs that ask a host something.
+"""Loads and runs the small read-only shell scripts with which mesosctl asks a host for information.
 
-The programs are `*.sh` files next to the modules that use them; they print their lines with `tell KEY VALUE`.
+The scripts are `*.sh` files next to the modules that use them. They report values with `tell KEY VALUE`, which prints
+the line `NONCE KEY VALUE`. The random nonce separates these lines from any other output.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ Kind = TypeVar("Kind", bound=PrintedValues)
 
 
 def script(name: str, variables: Mapping[str, str]) -> str:
-    """The text of a program, by its path in the package, preceded by its variables."""
+    """Return the script at the path `name` in the mesosctl package, preceded by assignments of its `variables`."""
     head = "".join(f"{key}={shlex.quote(value)}\n" for key, value in variables.items())
     return head + _text(name)
 
@@ -38,7 +39,10 @@ def answer_to(
     execute: Callable[[str, Callable[[str], None]], object],
     answer_of: Callable[[str], Kind],
 ) -> Kind:
-    """Run the steps as one program. `answer_of` makes an empty answer for a nonce. Raises TransportError."""
+    """Run the pieces of shell code in `steps` as one program on a host, and return the values that it printed.
+
+    `answer_of` creates the collector of those values for a nonce. Raises TransportError if the output is incomplete.
+    """
     nonce = secrets.token_hex(8)
     answer = answer_of(nonce)
     execute(assemble([TELL, *steps], nonce=nonce, write=False), answer.line)

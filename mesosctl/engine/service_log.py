@@ -1,7 +1,7 @@
-"""Finds the line of a service's log that says why it failed.
+"""Finds the line in a service's log that says why the service failed, for use in error messages.
 
-The programs write in formats of their own: glog's (Apache Mesos), Java's logging (ZooKeeper, Marathon), and plain lines
-on standard error, before their log begins or when they give up.
+The services log in different formats. Apache Mesos uses glog, and ZooKeeper and Marathon use Java logging. All of them
+also print plain lines to standard error, before their logging is set up or when they give up.
 """
 
 from __future__ import annotations
@@ -16,19 +16,20 @@ _HEAD = re.compile(
     rf"|{_TIME} +(\[myid:\w*\] - )?(E|ERROR|FATAL|CRITICAL) +(\[[^]]*\] (- )?)?"
     r'|Caused by: |Exception in thread "[^"]*" '
 )
-"""What stands before a message: time, level, place."""
+"""Matches the prefix of a log line, before the message: the time, the level and the place in the code."""
 _LAST_WORDS = re.compile(
     r"F\d{4} |[EF]\d{4} .*\] EXIT with status|.*error while loading shared libraries|\[scallop\] Error"
     r"|(Failed|Error|Could not|Cannot|Unable|Invalid|Unknown|Flag) .*[:'(]"
     r'|Caused by: |Exception in thread "|[\w.$]+(Exception|Error): '
 )
-"""Lines that a program ends with, unlike those after which it tries again."""
+"""Matches the lines that a program prints just before it exits, as opposed to errors after which it tries again."""
 
 
 def reason(lines: Sequence[str]) -> str:
-    """The line that tells most about a failure, as it is in the log; "" without any lines.
+    """Return the log line that best explains a failure, unchanged, or "" if there are no lines.
 
-    ZooKeeper's client reports each attempt to connect, so it counts only if nobody else says anything.
+    That is the last fatal line, or else the last line. Lines from ZooKeeper's client library are used only if there are
+    no others, because it logs every attempt to connect.
     """
     others = [line for line in lines if ":ZOO_" not in line]
     last_words = [line for line in others if _LAST_WORDS.match(line.strip())]
@@ -36,7 +37,7 @@ def reason(lines: Sequence[str]) -> str:
 
 
 def message_of(line: str) -> str:
-    """The message of a line, without time, level and place."""
+    """Return the message of a log line, without the time, the level and the place in the code."""
     text = line.strip()
     head = _HEAD.match(text)
     return text[head.end() :] if head else text

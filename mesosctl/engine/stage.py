@@ -1,11 +1,13 @@
-"""Decides in which order the hosts of a run go through one stage.
+"""Applies one stage to the hosts of a run, in an order that keeps the cluster available.
+
+A stage is a group of resources (files, packages, services) that all hosts must have before the next stage begins.
 
 - By default, all hosts go at once.
-- With a canary, one host restarts first. The others follow in batches, and stay unchanged if it does not come up.
+- With a canary, one host restarts first. The others follow in batches, and are not restarted if it does not come up.
 - The members of one service, such as ZooKeeper's servers, restart one at a time (see `mesosctl.engine.rolling`).
 
-Shared services, such as a Docker engine, belong to something else than the cluster. In every stage they restart in
-batches, after all hosts have the stage's other resources.
+A "shared" service, such as the Docker engine, is one that mesosctl configures but that does not belong to the cluster.
+In every stage, shared services restart in batches, after all hosts have the stage's other resources.
 """
 
 from __future__ import annotations
@@ -30,7 +32,7 @@ class StageRun:
     run: ApplyingRun
     name: str
     resources: Mapping[str, Sequence[Resource]]
-    """By host name, in the order in which they are applied."""
+    """Each host's resources by its name, in the order in which they are applied."""
     mode: Mode
     is_last: bool
     """Whether the run ends with this stage, so that the same round trip can release the hosts' locks."""
@@ -61,6 +63,7 @@ class StageRun:
             self._apply_at_once(hosts)
 
     def _restart_shared_services(self) -> None:
+        """Restart the shared services in batches. In a dry run, check all hosts at once."""
         # Undoing a setting restarts the service that reads it, just as making the setting does.
         forwards = replace(self, mode=replace(self.mode, revert=False))
         if self.mode.write:
@@ -107,7 +110,9 @@ class StageRun:
             failed_host = self._find_failed_restart(names, members)
 
     def _apply_and_await_apps(self, host: Host) -> None:
-        """Take a host through a restart that ends its tasks. The host fails if their apps do not recover."""
+        """Apply a restart that stops the host's tasks, and wait for their apps. The host fails if they do not
+        recover.
+        """
         if not self.run.watch_apps:
             self._apply_at_once([host])
         elif failure := self.run.watch_apps(self.run, host, lambda: self._apply_at_once([host])):
@@ -120,7 +125,7 @@ class StageRun:
         member_count = len(self.run.cluster.with_role(role))
         own_hosts = {host.name: host for host in hosts if self.run.is_alive(host.name)}
 
-        # The members that need no turn of their own go first, all together.
+        # The members that are not serving or need no restart go first, all together.
         together, one_by_one = rolling.order(members, majority(member_count) if needs_quorum else 0)
         together = [name for name in together if name in own_hosts]
         self._apply_at_once([own_hosts[name] for name in together])
@@ -157,7 +162,10 @@ class StageRun:
         return {host.name: members[host.name] for host in hosts if host.name in members}
 
     def _ask_members_outside_run(self, role: Role) -> dict[str, rolling.RollingMember]:
-        """Return the state of the service's other members. One that cannot be asked is left out, as not serving."""
+        """Return the state of the service's members that this run does not include, because they count for the quorum.
+
+        A member that cannot be reached is left out, and so counts as not serving.
+        """
         resources = [item for host_resources in self.resources.values() for item in host_resources]
         service = next((item for item in resources if isinstance(item, Service) and item.member), None)
         if not service:

@@ -1,4 +1,8 @@
-"""A stage together with the resources that it gives each host."""
+"""Defines `Step`, the unit of work that operations pass to the engine.
+
+A stage is a group of components that must be in place on all hosts before the next stage begins. A step adds the
+function that computes a host's resources (its desired files, packages and services) for that stage.
+"""
 
 from __future__ import annotations
 
@@ -11,12 +15,14 @@ from mesosctl.support.frozen import frozen
 from mesosctl.tasks import Effect, Stage
 
 ResourcesOf = Callable[[Cluster, Host, Facts], Sequence[Resource]]
+"""A function that returns a host's resources, given the cluster and the facts gathered from that host."""
 
 
 @frozen()
 class Step:
-    """One stage of a workflow, and what its hosts need, given their facts."""
+    """A stage, together with the function that returns each host's resources for it."""
 
     stage: Stage
     resources: ResourcesOf
     effect: Effect = Effect.INSTALL
+    """Whether the step installs, starts or removes its components. This decides which safety checks apply."""

@@ -1,4 +1,8 @@
-"""Sends a host the archives and other files that its resources need, before its program runs."""
+"""Uploads the files that a host's resources need, before the shell program that applies those resources runs.
+
+Two kinds of resources need uploads. An `Archive` is one tarball to unpack. A `Delivery` is a set of files with a
+command that uses them. The host's facts tell which files it already has, and those are not sent again.
+"""
 
 from __future__ import annotations
 
@@ -10,11 +14,14 @@ from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Archive, Delivery, Resource, SentFile
 
 Put = Callable[[BinaryIO, str], object]
-"""Writes a file's content to a path on the host."""
+"""A function that writes the content of a file to a path on the host."""
 
 
 def send(resources: Sequence[Resource], facts: Facts | None, put: Put, show_step: Callable[[str], None]) -> None:
-    """Send what the host does not have yet."""
+    """Upload the archives and delivery files that the host lacks, or all of them if `facts` is None.
+
+    `show_step` is called with a text about the progress.
+    """
     for archive in missing(resources, facts):
         show_step(archive.id)
         with archive.source.open("rb") as source:
@@ -26,6 +33,7 @@ def send(resources: Sequence[Resource], facts: Facts | None, put: Put, show_step
 
 
 def _deliver(delivery: Delivery, facts: Facts | None, put: Put, show_step: Callable[[str], None]) -> None:
+    """Upload the files of a delivery that the host lacks, and show the progress."""
     files = _unsent(delivery, facts)
     total = sum(file.size for file in files)
     sent = last_shown = 0
@@ -42,19 +50,19 @@ def _deliver(delivery: Delivery, facts: Facts | None, put: Put, show_step: Calla
 
 
 def missing(resources: Sequence[Resource], facts: Facts | None) -> Iterator[Archive]:
-    """The archives that a host has neither packed nor unpacked."""
+    """Yield the archives that the host has neither received nor unpacked."""
     for resource in resources:
         if isinstance(resource, Archive) and not (facts and _arrived(resource, facts)):
             yield resource
 
 
 def _unsent(delivery: Delivery, facts: Facts | None) -> list[SentFile]:
-    """The files of a delivery that a host does not have yet."""
+    """Return the files of a delivery that the host does not have yet."""
     return [file for file in delivery.files if not facts or file.path.rpartition("/")[2] not in facts.uploads]
 
 
 def path_of(archive: Archive) -> str:
-    """The path at which the resource expects its archive on the host."""
+    """Return the path on the host at which the resource expects its archive."""
     return f"{STATE_DIR}/upload/{archive.sha256}"
 
 
