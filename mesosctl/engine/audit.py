@@ -201,9 +201,9 @@ def _changes(report: Report) -> dict[str, list[str]]:
     """Return the hosts on which each resource was changed."""
     hosts_by_resource: dict[str, list[str]] = {}
     for host in report.hosts.values():
-        for name in dict.fromkeys(
-            result.resource for stage in host.stages for result in stage.results if result.status is Status.CHANGED
-        ):
+        results = (result for stage in host.stages for result in stage.results)
+        changed = dict.fromkeys(result.resource for result in results if result.status is Status.CHANGED)
+        for name in changed:
             hosts_by_resource.setdefault(name, []).append(host.host)
     return hosts_by_resource
 

@@ -58,17 +58,17 @@ def inspected(claims: Claims, host: str, facts: Facts, execute: Execute) -> Fact
     answer = answer_to([functions, "open_state\n", *calls], host, execute, PrintedValues)
 
     own_paths = facts.ownership.paths.union(answer.all("marked"))
-    installed = {service for service in claims.units if own_paths.intersection(places.unit_paths(service))}
+    installed_services = {service for service in claims.units if own_paths.intersection(places.unit_paths(service))}
     holders = _holders(answer)
     own_ports = {
         port.number
         for port in claims.ports
-        if any(_is_ours(holder, port.program, installed, facts) for holder in holders.get(port.number, ()))
+        if any(_is_ours(holder, port.program, installed_services, facts) for holder in holders.get(port.number, ()))
     }
 
     occupants: tuple[Occupant, ...] = (
-        *_listeners(claims, {port: of_port for port, of_port in holders.items() if port not in own_ports}),
-        *_files(claims, installed, answer),
+        *_listeners(claims, {port: port_holders for port, port_holders in holders.items() if port not in own_ports}),
+        *_files(claims, installed_services, answer),
         *_directories(claims, answer),
     )
     ownership = replace(facts.ownership, own_ports=facts.ownership.own_ports | own_ports)
@@ -82,9 +82,9 @@ def _calls(claims: Claims, facts: Facts) -> Iterator[tuple[str, ...]]:
     """
     recorded = facts.ownership.paths
     paths = [file.path for file in claims.files]
-    paths += [
-        path for service, unit in claims.units.items() if unit not in recorded for path in places.unit_paths(service)
-    ]
+    for service, unit in claims.units.items():
+        if unit not in recorded:
+            paths += places.unit_paths(service)
     yield from (("inspect_file", path) for path in dict.fromkeys(paths) if path not in recorded)
 
     for directory in claims.directories:
@@ -108,12 +108,12 @@ def _files(claims: Claims, installed: set[str], answer: PrintedValues) -> Iterat
     A file that already has exactly the right content does not count, because it would not be replaced.
     """
     digests = {path: text.split()[0] for path, text in answer.pairs("file")}
-    services = {path: name for name in claims.units if name not in installed for path in places.unit_paths(name)}
+    service_by_path = {path: name for name in claims.units if name not in installed for path in places.unit_paths(name)}
     for file in claims.files:
-        services[file.path] = file.notify[0]
+        service_by_path[file.path] = file.notify[0]
         if digests.get(file.path) == hashlib.sha256(file.content.encode()).hexdigest():
-            del services[file.path]
-    return (ForeignFile(service=services[path], path=path) for path in digests if path in services)
+            del service_by_path[file.path]
+    return (ForeignFile(service=service_by_path[path], path=path) for path in digests if path in service_by_path)
 
 
 def _directories(claims: Claims, answer: PrintedValues) -> Iterator[ForeignDirectory]:

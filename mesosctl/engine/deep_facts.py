@@ -26,11 +26,13 @@ def program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -> str:
 
     It runs after facts/host.sh.
     """
-    calls = list(ports.calls(cluster, host))
-    names = [one.name for one in (host, *(other for other, _ in calls)) if not is_named_after_foreign_address(one)]
+    connections = list(ports.calls(cluster, host))
+    names = [
+        peer.name for peer in (host, *(other for other, _ in connections)) if not is_named_after_foreign_address(peer)
+    ]
     variables = {
         "names": " ".join(name for name in dict.fromkeys(names) if not is_address(name)),
-        "knocks": "\n".join(f"{other.address} {port.number}" for other, port in calls),
+        "knocks": "\n".join(f"{other.address} {port.number}" for other, port in connections),
     }
     rest = _prerequisites(cluster, host) if prerequisites else "wait\n"
     return script("engine/deep_facts.sh", variables) + _root_login(cluster) + rest
@@ -50,8 +52,8 @@ def _root_login(cluster: Cluster) -> str:
     masters = cluster.with_role(Role.MASTER)
     if not masters:
         return ""
-    told = 'while read -r _line; do tell root_login "$_line"; done'
-    return f"master={sh(masters[0].ip)}\n{root_login.QUESTION} | {told}\n"
+    report_lines = 'while read -r _line; do tell root_login "$_line"; done'
+    return f"master={sh(masters[0].ip)}\n{root_login.QUESTION} | {report_lines}\n"
 
 
 def _prerequisites(cluster: Cluster, host: Host) -> str:

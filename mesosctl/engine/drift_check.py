@@ -117,8 +117,8 @@ class DriftCheck:
         if not finding:
             return False
 
-        then = finding.checked_in
-        if then.cluster is not cluster or then.facts is not run.facts[host.name]:
+        checked_state = finding.checked_in
+        if checked_state.cluster is not cluster or checked_state.facts is not run.facts[host.name]:
             return False
 
         # The remaining rules matter only if the finding would make a real run skip the stage.
@@ -126,11 +126,11 @@ class DriftCheck:
         if not would_skip_stage:
             return True
 
-        if finding.awaits_service and then.service_changes != run.service_changes:
+        if finding.awaits_service and checked_state.service_changes != run.service_changes:
             return False
 
-        is_recent = time.monotonic() - then.time < run.options.host_timeout / CHECKS_PER_LOCK
-        return is_recent and then.writes == run.writes[host.name]
+        is_recent = time.monotonic() - checked_state.time < run.options.host_timeout / CHECKS_PER_LOCK
+        return is_recent and checked_state.writes == run.writes[host.name]
 
     def _check_host(self, host: Host, first: int, cluster: Cluster) -> None:
         """Check the step at `first` and those after it with one program, and store a finding for each."""

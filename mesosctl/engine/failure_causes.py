@@ -108,8 +108,8 @@ def classify_failure(host: str, result: Result) -> TransportError:
     message = result.message
     if result.resource.startswith("service "):
         # services.sh prints the error lines of the service's log after a blank line.
-        said, _, faults = message.rpartition("\n\n")
-        message = _with_reason(said, faults.splitlines()) if said else message
+        service_message, _, log_text = message.rpartition("\n\n")
+        message = _with_reason(service_message, log_text.splitlines()) if service_message else message
     return TransportError(cause, f"{result.resource}: {message}", host=host, fix=fix)
 
 
@@ -146,15 +146,17 @@ def why_exiting(host: str, service: str, faults: Sequence[str]) -> TransportErro
     return classify_failure(host, result)
 
 
-def _with_reason(said: str, faults: Sequence[str]) -> str:
+def _with_reason(message: str, faults: Sequence[str]) -> str:
     """Return `message` with the most telling of the log lines `faults` added to its first line.
 
     The other log lines follow at the end. A line that matches a known cause is preferred.
     """
-    why = reason([line for line in faults if _cause(line)] or faults)
-    what, *others = said.splitlines()
-    others += [line for line in faults if line != why]
-    return "\n".join((f"{what.removesuffix(':')}: {message_of(why)}" if why else what, *others))
+    reason_line = reason([line for line in faults if _cause(line)] or faults)
+    first_line, *other_lines = message.splitlines()
+    other_lines += [line for line in faults if line != reason_line]
+    return "\n".join(
+        (f"{first_line.removesuffix(':')}: {message_of(reason_line)}" if reason_line else first_line, *other_lines)
+    )
 
 
 def lost(host: str) -> TransportError:

@@ -104,7 +104,7 @@ def gather(
 def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, deep: bool, prerequisites: bool) -> str:
     """Return the sh program that prints a host's facts. It begins with the variables that the `.sh` files expect."""
     users = sorted({"root", host.ssh.user, *cluster.proxy.users})
-    head = {
+    settings = {
         "deep": str(int(deep)),
         "python": str(int(deep or runs_mesos(host))),
         "users": " ".join(users),
@@ -117,9 +117,9 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
         **firewall_rules.variables(cluster),
     }
     for topic in TOPICS.values():
-        head |= topic.variables(cluster, host)
+        settings |= topic.variables(cluster, host)
 
-    variables = " ".join(f"{name}={shlex.quote(value)}" for name, value in head.items())
+    variables = " ".join(f"{name}={shlex.quote(value)}" for name, value in settings.items())
     body = [f"{variables}\n", _script(), certificate_expiry.question(cluster)]
     if deep:
         body.append(deep_facts.program(cluster, host, prerequisites=prerequisites))
@@ -167,7 +167,7 @@ class FactsReader(PrintedValues):
         os_id, version, codename, like = [*self.first("os").split("|"), "", "", "", ""][:4]
         kernel = self.first("kernel").split()
         selinux = {"1": "enforcing", "0": "permissive"}.get(self.first("selinux"))
-        configured = self.first("selinux_config")
+        selinux_config = self.first("selinux_config")
         family = _family(os_id, like)
         manager = _manager(family, self.all("manager"))
 
@@ -182,8 +182,8 @@ class FactsReader(PrintedValues):
             hostname=kernel[0] if kernel else "",
             kernel=kernel[1] if len(kernel) > 1 else "",
             architecture=kernel[2] if len(kernel) > 2 else "",
-            selinux=selinux or ("disabled" if configured else "absent"),
-            selinux_config=configured,
+            selinux=selinux or ("disabled" if selinux_config else "absent"),
+            selinux_config=selinux_config,
             cpus=int(self.first("cpus") or 1),
             memory_mb=int(self.first("memory") or 0) // 1024,
             disk_free_mb={path: int(free) // 1024 for free, path in self.pairs("disk")},
@@ -295,8 +295,8 @@ def _mount(value: str) -> tuple[str, Mount]:
 
 def parse_knock(value: str) -> tuple[tuple[str, int], str]:
     """Parse a connection attempt of deep_facts.sh, `ADDRESS PORT RESULT`, into `((address, port), result)`."""
-    address, port, how = value.split()
-    return (address, int(port)), how
+    address, port, result = value.split()
+    return (address, int(port)), result
 
 
 def _socket(value: str) -> ListeningPort:

@@ -32,28 +32,28 @@ def parse(words: Iterable[str], cluster: DeclaredCluster, stages: Sequence[str] 
     `stages` are the stage names that the command accepts. Raises UsageError for an unknown name, or if no host is left.
     """
     names = [name.strip() for word in words for name in word.split(",") if name.strip()]
-    wanted_hosts: set[str] = set()
-    wanted_roles: set[Role] = set()
-    wanted_stages: set[str] = set()
+    host_names: set[str] = set()
+    roles: set[Role] = set()
+    stage_names: set[str] = set()
     for name in names:
         matching = {host.name for host in cluster.hosts if fnmatchcase(host.name, name)}
         if matching:
-            wanted_hosts |= matching
+            host_names |= matching
         elif name in _ROLES:
-            wanted_roles.add(_ROLES[name])
+            roles.add(_ROLES[name])
         elif name in stages:
-            wanted_stages.add(name)
+            stage_names.add(name)
         else:
             raise _unknown(name, cluster, stages)
 
     hosts = list(cluster.hosts)
-    if wanted_hosts:
-        hosts = [host for host in hosts if host.name in wanted_hosts]
-    if wanted_roles:
-        hosts = [host for host in hosts if host.roles & wanted_roles]
+    if host_names:
+        hosts = [host for host in hosts if host.name in host_names]
+    if roles:
+        hosts = [host for host in hosts if host.roles & roles]
     if not hosts:
         raise UsageError(f"--limit {','.join(names)}: no host is left")
-    return Limit(hosts=tuple(hosts), stages=frozenset(wanted_stages) or None)
+    return Limit(hosts=tuple(hosts), stages=frozenset(stage_names) or None)
 
 
 def _unknown(name: str, cluster: DeclaredCluster, stages: Sequence[str]) -> UsageError:

@@ -121,9 +121,12 @@ class ClusterLock:
         except TransportError as error:
             if error.cause == LOCK_LOST:
                 self._lost_on = host.name
-            if error.cause == LOCK_LOST or isinstance(error, LockedError) or (is_first and error.cause in NOT_ROOT):
+
+            never_locked = isinstance(error, LockedError) or (is_first and error.cause in NOT_ROOT)
+            still_locked = was_held and not unlock and error.cause not in CUT_OFF
+            if error.cause == LOCK_LOST or never_locked:
                 del self.hosts[host.name]
-            elif was_held and not unlock and error.cause not in CUT_OFF:
+            elif still_locked:
                 self.held.add(host.name)
             raise
 

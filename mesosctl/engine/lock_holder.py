@@ -76,10 +76,12 @@ def by_run(holders: Mapping[str, Holder]) -> list[tuple[Holder, list[str]]]:
     hosts: dict[str, list[str]] = {}
     for name, holder in holders.items():
         hosts.setdefault(holder.run, []).append(name)
-    return [
-        (min((holders[name] for name in names), key=lambda of_host: of_host.since or 0), names)
-        for names in hosts.values()
-    ]
+
+    groups: list[tuple[Holder, list[str]]] = []
+    for names in hosts.values():
+        earliest = min((holders[name] for name in names), key=lambda candidate: candidate.since or 0)
+        groups.append((earliest, names))
+    return groups
 
 
 def locks_text(holders: Mapping[str, Holder]) -> str:

@@ -30,15 +30,15 @@ def waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Sequence[Reso
     """
     first: list[Host] = []
     waiting: list[Host] = []
-    kinds: set[object] = set()
+    seen_kinds: set[object] = set()
     for host in hosts:
         if _packages(resources[host.name]) and (facts := run.facts.get(host.name)) and Extra.PACKAGES.is_in(facts):
             # Debian's packages declare which libraries they work with, so there only a known upgrade is a risk. On the
             # RHEL family, a package with unknown effects is one too.
             is_at_risk = facts.packages.upgraded or (facts.family == "redhat" and facts.packages.unforeseen)
             kind = (facts.os_id, facts.os_version, facts.packages.upgraded, facts.packages.unforeseen)
-            (waiting if is_at_risk and kind in kinds else first).append(host)
-            kinds.add(kind)
+            (waiting if is_at_risk and kind in seen_kinds else first).append(host)
+            seen_kinds.add(kind)
         else:
             first.append(host)
     return [first, waiting] if waiting else [first]
@@ -77,17 +77,17 @@ def _packages(resources: Sequence[Resource]) -> list[Resource]:
 
 def _hold_back(run: Run, host: Host, packages: Sequence[Resource]) -> None:
     """Raise TransportError if another host has lost its login, and a dry run shows that packages would change here."""
-    lost = next((name for name, failure in run.report.failures.items() if failure.cause == LOGIN_LOST), "")
-    if lost and any(result.status is Status.PENDING for result in run.dry_run(host, packages).results.values()):
+    broken_host = next((name for name, failure in run.report.failures.items() if failure.cause == LOGIN_LOST), "")
+    if broken_host and any(result.status is Status.PENDING for result in run.dry_run(host, packages).results.values()):
         raise TransportError(
             "held-back",
-            f"no packages were changed, because {lost} has refused SSH logins since its packages were changed",
+            f"no packages were changed, because {broken_host} has refused SSH logins since its packages were changed",
             host=host.name,
-            fix=f"repair {lost}, and apply the same remedy here before you run this again",
+            fix=f"repair {broken_host}, and apply the same remedy here before you run this again",
         )
 
 
-def _log_in(run: Run, host: Host, besides: str = "") -> None:
+def _log_in(run: Run, host: Host, extra_message: str = "") -> None:
     """Open a new SSH connection and run an empty program. If that fails, raise an error with advice for the repair.
 
     `extra_message` is appended to the error's message.
@@ -106,7 +106,7 @@ def _log_in(run: Run, host: Host, besides: str = "") -> None:
         upgrade = "apt-get install openssh-server" if facts and facts.family == "debian" else "dnf upgrade 'openssh*'"
         raise TransportError(
             LOGIN_LOST,
-            f"a new SSH login fails since packages were changed: {error.what}{_complaint(run, host)}{besides}",
+            f"a new SSH login fails since packages were changed: {error.what}{_complaint(run, host)}{extra_message}",
             host=host.name,
             fix=f"keep any open SSH session to this host. There, or on its console, run `sshd -t`, `{upgrade}` and "
             "`systemctl restart sshd`. Do not run this again until you can log in: other hosts would be next",
@@ -116,7 +116,7 @@ def _log_in(run: Run, host: Host, besides: str = "") -> None:
 def _complaint(run: Run, host: Host) -> str:
     """Run `sshd -t` over the connection that is still open, and return its complaint, or "" if it has none."""
     with suppress(TransportError):
-        done = run.connection(host).run("PATH=$PATH:/usr/sbin; sshd -t\n", lambda line: None, timeout=TIMEOUT)
-        if done.exit_status:
-            return f"\nsshd -t: {done.errors.strip()}"
+        result = run.connection(host).run("PATH=$PATH:/usr/sbin; sshd -t\n", lambda line: None, timeout=TIMEOUT)
+        if result.exit_status:
+            return f"\nsshd -t: {result.errors.strip()}"
     return ""

@@ -133,12 +133,12 @@ def unsafe(host: str, members: Mapping[str, RollingMember], voters: int) -> Host
 
     With fewer than three `voters` any restart costs the quorum, so it is allowed.
     """
-    others = sum(bool(item.mode) for name, item in members.items() if name != host)
-    if voters < 3 or others >= majority(voters):
+    serving = sum(bool(item.mode) for name, item in members.items() if name != host)
+    if voters < 3 or serving >= majority(voters):
         return None
     return HostFailure(
         cause="quorum",
-        message=f"not restarted: only {others} of the other {voters - 1} members are serving, and the restart would "
+        message=f"not restarted: only {serving} of the other {voters - 1} members are serving, and the restart would "
         f"cost the quorum of {majority(voters)}",
         fix="bring the other members back first (`mesosctl status` shows them), then run this again",
     )

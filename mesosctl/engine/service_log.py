@@ -31,9 +31,9 @@ def reason(lines: Sequence[str]) -> str:
     That is the last fatal line, or else the last line. Lines from ZooKeeper's client library are used only if there are
     no others, because it logs every attempt to connect.
     """
-    others = [line for line in lines if ":ZOO_" not in line]
-    last_words = [line for line in others if _LAST_WORDS.match(line.strip())]
-    return next((candidates[-1] for candidates in (last_words, others, lines) if candidates), "")
+    without_zookeeper = [line for line in lines if ":ZOO_" not in line]
+    fatal_lines = [line for line in without_zookeeper if _LAST_WORDS.match(line.strip())]
+    return next((candidates[-1] for candidates in (fatal_lines, without_zookeeper, lines) if candidates), "")
 
 
 def message_of(line: str) -> str:

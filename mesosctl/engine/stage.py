@@ -123,12 +123,12 @@ class StageRun:
         members = self._ask_members(hosts)
         members |= self._ask_members_outside_run(role)
         member_count = len(self.run.cluster.with_role(role))
-        own_hosts = {host.name: host for host in hosts if self.run.is_alive(host.name)}
+        hosts_by_name = {host.name: host for host in hosts if self.run.is_alive(host.name)}
 
         # The members that are not serving or need no restart go first, all together.
         together, one_by_one = rolling.order(members, majority(member_count) if needs_quorum else 0)
-        together = [name for name in together if name in own_hosts]
-        self._apply_at_once([own_hosts[name] for name in together])
+        together = [name for name in together if name in hosts_by_name]
+        self._apply_at_once([hosts_by_name[name] for name in together])
         for name in together:
             members[name] = replace(members[name], mode="follower" if self.run.is_alive(name) else "")
         failed_host = self._find_failed_restart(together, members)
@@ -138,10 +138,10 @@ class StageRun:
             if needs_quorum and not failure:
                 failure = rolling.unsafe(name, members, member_count)
             if failure:
-                self.run.fail(own_hosts[name], self.name, failure)
+                self.run.fail(hosts_by_name[name], self.name, failure)
                 continue
 
-            self._apply_at_once([own_hosts[name]])
+            self._apply_at_once([hosts_by_name[name]])
             if not self.run.is_alive(name):
                 members[name] = replace(members[name], mode="")
                 failed_host = failed_host or name
