@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 
-def host_text(host: str) -> str:
+def format_url_host(host: str) -> str:
     """Return a host as it is written in a URL.
 
     An IPv6 address is put in brackets, so that its colons are not mistaken for the one before the port.
@@ -11,5 +11,5 @@ def host_text(host: str) -> str:
     return f"[{host}]" if ":" in host else host
 
 
-def address_text(host: str, port: int) -> str:
-    return f"{host_text(host)}:{port}"
+def format_host_and_port(host: str, port: int) -> str:
+    return f"{format_url_host(host)}:{port}"

@@ -19,19 +19,19 @@ EXECUTOR_ID = ExecutorID("mesosctl.agent-news")
 LABEL = Label("mesosctl.agent-news", "1")
 
 
-def are_wanted(framework: FrameworkInfo) -> bool:
+def is_requested_by(framework: FrameworkInfo) -> bool:
     """Check whether a framework has asked for news about agents."""
     return framework.labels is not None and LABEL in framework.labels.labels
 
 
-def event(agent: AgentInfo) -> Event:
+def make_news_event(agent: AgentInfo) -> Event:
     """Return the scheduler event that describes an agent. The agent's resources are left out."""
     assert agent.id is not None
     data = msgspec.json.encode(msgspec.structs.replace(agent, resources=()))
     return Event(type=Event.Type.MESSAGE, message=Event.Message(agent_id=agent.id, executor_id=EXECUTOR_ID, data=data))
 
 
-def read(data: bytes) -> AgentInfo | None:
+def decode_agent_info(data: bytes) -> AgentInfo | None:
     """Return the agent that a message describes, or None if the message is malformed."""
     try:
         return msgspec.json.decode(data, type=AgentInfo)

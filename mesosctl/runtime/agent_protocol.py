@@ -253,7 +253,7 @@ class Versions(msgspec.Struct, frozen=True):
 _versions = msgspec.json.Decoder(Versions)
 
 
-def check_agent(first_message: bytes) -> None:
+def check_agent_protocol_version(first_message: bytes) -> None:
     """Check in an agent's first message that the agent supports version 1 of the protocol.
 
     Raises IncompatibleError if it does not, and msgspec.MsgspecError if the message is malformed.

@@ -23,7 +23,7 @@ from mesosctl.runtime.protocol.tasks import TaskInfo
 from mesosctl.runtime.rights import may_call
 from mesosctl.shared.logins import LoginEntry
 
-_CONTAINERS = (
+_CONTAINER_ACTIONS = (
     "attach_containers_input",
     "attach_containers_output",
     "kill_nested_containers",
@@ -41,7 +41,7 @@ _CONTAINERS = (
     "wait_standalone_containers",
 )
 OBJECTS: Mapping[str, str] = {
-    **dict.fromkeys(_CONTAINERS, "users"),
+    **dict.fromkeys(_CONTAINER_ACTIONS, "users"),
     "access_mesos_logs": "logs",
     "access_sandboxes": "users",
     "create_block_disks": "roles",
@@ -83,7 +83,7 @@ OBJECTS: Mapping[str, str] = {
     "view_tasks": "users",
 }
 """For each action, the key under which its rules list their objects."""
-_BELOW = "/%"
+_SUBROLES_SUFFIX = "/%"
 
 
 class _Entity(msgspec.Struct, frozen=True):
@@ -96,15 +96,17 @@ class _Entity(msgspec.Struct, frozen=True):
 
     def matches(self, value: str | None) -> bool:
         """Check whether the rule applies to this value. The value None matches only ANY and NONE."""
-        return self.values is None or (value is not None and self._holds(value))
+        return self.values is None or (value is not None and self._lists_value(value))
 
     def allows(self, value: str | None) -> bool:
         return not self.denies and self.matches(value)
 
-    def _holds(self, value: str) -> bool:
+    def _lists_value(self, value: str) -> bool:
         """Check whether the value is listed, either itself or through a pattern such as `a/%`."""
         values = self.values or frozenset()
-        return value in values or any(pattern.endswith(_BELOW) and value.startswith(pattern[:-1]) for pattern in values)
+        return value in values or any(
+            pattern.endswith(_SUBROLES_SUFFIX) and value.startswith(pattern[:-1]) for pattern in values
+        )
 
 
 class Acls(msgspec.Struct, frozen=True):
@@ -148,16 +150,16 @@ class Permit(msgspec.Struct, frozen=True):
         """A cache key that is equal for callers who may see the same things, so that they can share a response."""
         return self.principal if self.acls else None, self.is_limited
 
-    def deploys(self, app_id: str | None) -> bool:
+    def may_deploy(self, app_id: str | None) -> bool:
         """Check whether the caller is a `deploy` login for this app or pod of Marathon."""
         return self.login is not None and self.login.kind == "deploy" and bool(app_id and self.login.covers(app_id))
 
     def require_call(self, call: str) -> None:
         """Raise Refusal (403) unless the caller's kind of login may make this type of call to the operator API."""
         if self.login and not may_call(self.login, call):
-            raise self.refusal(f"call {call}")
+            raise self.make_refusal(f"call {call}")
 
-    def refusal(self, attempt: str) -> Refusal:
+    def make_refusal(self, attempt: str) -> Refusal:
         """Return the 403 error which says that this login may not do `attempt`, for example "call GET_STATE"."""
         assert self.login
         return Refusal(403, f"403 Forbidden. Login '{self.login.name}' ({self.login.kind}) may not {attempt}.")
@@ -214,11 +216,11 @@ def parse_acls(text: str) -> Acls:
     if not isinstance(permissive, bool):
         raise ValueError("'permissive' of ACLs is neither true nor false")
 
-    rules = {action: _rules(action, entries) for action, entries in document.items() if action != "permissive"}
+    rules = {action: _parse_rules(action, entries) for action, entries in document.items() if action != "permissive"}
     return Acls(text, permissive, rules)
 
 
-def _rules(action: str, raw_rules: Any) -> tuple[tuple[_Entity, _Entity], ...]:
+def _parse_rules(action: str, raw_rules: Any) -> tuple[tuple[_Entity, _Entity], ...]:
     """Parse the JSON list of an action's rules into pairs of principals and objects. Raises ValueError."""
     if action not in OBJECTS:
         raise ValueError(f"'{action}' is not an ACL action; use one of {', '.join(sorted(OBJECTS))}")
@@ -229,10 +231,12 @@ def _rules(action: str, raw_rules: Any) -> tuple[tuple[_Entity, _Entity], ...]:
     ):
         raise ValueError(f"'{action}' of ACLs is not a list of objects with 'principals' and '{OBJECTS[action]}'")
 
-    return tuple((_entity(action, rule["principals"]), _entity(action, rule[OBJECTS[action]])) for rule in raw_rules)
+    return tuple(
+        (_parse_entity(action, rule["principals"]), _parse_entity(action, rule[OBJECTS[action]])) for rule in raw_rules
+    )
 
 
-def _entity(action: str, raw: Any) -> _Entity:
+def _parse_entity(action: str, raw: Any) -> _Entity:
     """Parse one side of a rule, such as `{"values": ["web"]}` or `{"type": "ANY"}`. Raises ValueError."""
     kind = raw.get("type", "SOME") if isinstance(raw, dict) and set(raw) <= {"type", "values"} else None
     if kind in ("ANY", "NONE"):

@@ -13,15 +13,15 @@ from contextlib import contextmanager
 from typing import Any, Protocol, cast
 
 
-class _Late(ssl.SSLContext):
+class _LazyContext(ssl.SSLContext):
     """A TLS context that loads the system's certificates on first use, and then becomes a plain `ssl.SSLContext`."""
 
     def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
-        _complete(self)
+        _load_certificates(self)
         return self.wrap_bio(*arguments, **options)
 
     def wrap_socket(self, *arguments: Any, **options: Any) -> ssl.SSLSocket:
-        _complete(self)
+        _load_certificates(self)
         return self.wrap_socket(*arguments, **options)
 
 
@@ -31,23 +31,23 @@ class _ContextClass(Protocol):
     set_default_verify_paths: Callable[[ssl.SSLContext], None]
 
 
-def _complete(context: ssl.SSLContext) -> None:
+def _load_certificates(context: ssl.SSLContext) -> None:
     """Turn a lazy context into a normal one, and load the system's certificates if it verifies its peers."""
     context.__class__ = ssl.SSLContext
     if context.verify_mode != ssl.CERT_NONE:
         context.set_default_verify_paths()
 
 
-def _postpone(context: ssl.SSLContext) -> None:
+def _make_lazy(context: ssl.SSLContext) -> None:
     """Turn a context into a lazy one. This replaces `set_default_verify_paths`, which would load the certificates."""
-    context.__class__ = _Late
+    context.__class__ = _LazyContext
 
 
 @contextmanager
-def read_when_needed() -> Iterator[None]:
+def defer_loading_certificates() -> Iterator[None]:
     """Make the TLS contexts that are created in this block load the system's certificates only when first used."""
     contexts = cast(_ContextClass, ssl.SSLContext)
-    contexts.set_default_verify_paths = _postpone
+    contexts.set_default_verify_paths = _make_lazy
     try:
         yield
     finally:

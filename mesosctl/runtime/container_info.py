@@ -21,7 +21,7 @@ def docker_image(container: ContainerInfo | None) -> Image.Docker | None:
     return image.docker if image and image.type is Image.Type.DOCKER else None
 
 
-def in_docker(container: ContainerInfo | None) -> bool:
+def runs_in_docker(container: ContainerInfo | None) -> bool:
     """Check whether a container runs in the Docker engine, not as processes on the host."""
     return container is not None and (
         container.type is ContainerInfo.Type.DOCKER or docker_image(container) is not None

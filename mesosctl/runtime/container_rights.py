@@ -23,13 +23,13 @@ Parameter = tuple[str, str]
 STAY_UNPRIVILEGED: Parameter = ("security-opt", "no-new-privileges")
 """If a container has this option and an unprivileged user, none of its processes can become root, whatever the image.
 """
-_WANTED_USER = "mesosctl.user="
-_HARMLESS = frozenset({"cap-drop", "hostname", "init", "label", "read-only", "shm-size", "stop-signal", "workdir"})
+_PREFERRED_USER_PREFIX = "mesosctl.user="
+_HARMLESS_KEYS = frozenset({"cap-drop", "hostname", "init", "label", "read-only", "shm-size", "stop-signal", "workdir"})
 
 
 def is_harmless(key: str, value: str) -> bool:
     """Check that a parameter of Docker gives a container no further access to its host."""
-    return key in _HARMLESS or (key, value) == STAY_UNPRIVILEGED
+    return key in _HARMLESS_KEYS or (key, value) == STAY_UNPRIVILEGED
 
 
 def is_root_inside(has_unprivileged_user: bool, parameters: Iterable[Parameter]) -> bool:
@@ -43,18 +43,18 @@ def stays_in_sandbox(host_path: str) -> bool:
     return not path.is_absolute() and ".." not in path.parts
 
 
-def never_root(user: str | None) -> tuple[Parameter, Parameter]:
+def make_never_root_parameters(user: str | None) -> tuple[Parameter, Parameter]:
     """Return the Docker parameters that mark a container as "never root".
 
     `user` is the user that the container would prefer to run as. None stands for the default user of its image.
     """
-    return STAY_UNPRIVILEGED, ("label", f"{_WANTED_USER}{user or ''}")
+    return STAY_UNPRIVILEGED, ("label", f"{_PREFERRED_USER_PREFIX}{user or ''}")
 
 
-def wanted_user(parameters: Iterable[Parameter]) -> str | None:
+def find_preferred_user(parameters: Iterable[Parameter]) -> str | None:
     """Return the preferred user of a "never root" container, or None for any other container.
 
     An empty string stands for the default user of the image.
     """
-    labels = [value for key, value in parameters if key == "label" and value.startswith(_WANTED_USER)]
-    return labels[-1].removeprefix(_WANTED_USER) if labels else None
+    labels = [value for key, value in parameters if key == "label" and value.startswith(_PREFERRED_USER_PREFIX)]
+    return labels[-1].removeprefix(_PREFERRED_USER_PREFIX) if labels else None

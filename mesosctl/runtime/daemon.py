@@ -20,12 +20,12 @@ from typing import Any, Generic, NoReturn, TypeVar
 
 import msgspec
 
-from mesosctl.runtime.flags.base import FlagError, Flags, load, usage
+from mesosctl.runtime.flags.base import FlagError, Flags, format_usage, load
 from mesosctl.runtime.url_credentials import without_url_credentials
 
 F = TypeVar("F", bound=Flags)
 
-_CONTROL = re.compile("[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
+_CONTROL_CHARACTERS = re.compile("[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
 """Control characters other than the tab, Unicode's line breaks, and the marks that change the direction of text."""
 _LOG_BYTES, _OLDER_LOGS = 20 * 2**20, 9
 """The size at which the log is rotated, and the number of old files to keep. ZooKeeper's log has the same limits."""
@@ -66,17 +66,17 @@ def main(daemon: Daemon[F]) -> None:
     """
     arguments = sys.argv[1:]
     if "--help" in arguments:
-        sys.stdout.write(usage(daemon.flags, daemon.name))
+        sys.stdout.write(format_usage(daemon.flags, daemon.name))
         return
 
     _name_process(daemon.name)
     try:
         flags, warnings = load(daemon.flags, arguments, os.environ)
     except FlagError as error:
-        _fail(f"{error}\n\n{usage(daemon.flags, daemon.name)}", daemon.bad_flags_status)
+        _fail(f"{error}\n\n{format_usage(daemon.flags, daemon.name)}", daemon.bad_flags_status)
 
     try:
-        _log_to(daemon.name, flags)
+        _configure_logging(daemon.name, flags)
         log = logging.getLogger(daemon.name)
         for warning in warnings:
             log.warning("%s", warning)
@@ -110,7 +110,7 @@ def log_file(program: str, log_dir: str) -> str:
     return str(Path(log_dir, f"{program}.INFO"))
 
 
-def _log_to(program: str, flags: Flags) -> None:
+def _configure_logging(program: str, flags: Flags) -> None:
     """Log to stderr unless `quiet` is set, and to a file if `log_dir` is set.
 
     Raises OSError if the file cannot be opened.
@@ -169,10 +169,10 @@ class PrintableFormatter(logging.Formatter):
 
         # A traceback keeps its lines, indented.
         lines = text.split("\n") if record.exc_info else [text]
-        return "\n  ".join(_CONTROL.sub(_escaped, line) for line in lines)
+        return "\n  ".join(_CONTROL_CHARACTERS.sub(_escape_character, line) for line in lines)
 
 
-def _escaped(character: re.Match[str]) -> str:
+def _escape_character(character: re.Match[str]) -> str:
     return character[0].encode("unicode_escape").decode()
 
 

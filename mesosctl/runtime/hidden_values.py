@@ -23,7 +23,7 @@ class ValueKind(Enum):
     """Any other value. It is shown, but it may contain a URL with credentials."""
 
 
-def visible(kind: ValueKind, value: str) -> str:
+def mask_value(kind: ValueKind, value: str) -> str:
     """Return what is shown in place of a value: asterisks or, for TEXT, the value without credentials in URLs."""
     if kind is not ValueKind.TEXT:
         return HIDDEN

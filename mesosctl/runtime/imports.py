@@ -6,14 +6,14 @@ import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from mesosctl.runtime.certificates import read_when_needed
+from mesosctl.runtime.certificates import defer_loading_certificates
 
 
 @contextmanager
-def importing() -> Iterator[None]:
+def speed_up_imports() -> Iterator[None]:
     """Suspend garbage collection in this block, and postpone loading the system's CA certificates."""
     gc.disable()  # imported objects stay, so the garbage collector can ignore them
-    with read_when_needed():
+    with defer_loading_certificates():
         yield
     gc.freeze()
     gc.enable()

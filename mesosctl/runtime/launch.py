@@ -28,9 +28,9 @@ def launch(module: str, version: str = f"mesos {VERSION}") -> None:
         return
 
     require_linux()
-    from mesosctl.runtime.imports import importing
+    from mesosctl.runtime.imports import speed_up_imports
 
-    with importing():
+    with speed_up_imports():
         program = importlib.import_module(module)
         from mesosctl.runtime.daemon import main
 

@@ -25,12 +25,12 @@ class ImageList(msgspec.Struct, frozen=True):
     images: frozenset[str] = field(name="images")
 
 
-def answers(framework: FrameworkInfo) -> bool:
+def can_be_asked(framework: FrameworkInfo) -> bool:
     """Check whether a framework answers questions about images."""
     return framework.labels is not None and LABEL in framework.labels.labels
 
 
-def read(data: bytes) -> ImageList | None:
+def decode_image_list(data: bytes) -> ImageList | None:
     """Return the question or answer in a message, or None if the message is malformed."""
     try:
         return msgspec.json.decode(data, type=ImageList)

@@ -17,7 +17,7 @@ _ACCESS, _DEFAULT = "system.posix_acl_access", "system.posix_acl_default"
 _VERSION = struct.pack("<I", 2)
 _ENTRY = struct.Struct("<HHI")
 _OWNER, _USER, _GROUP, _MASK, _OTHERS = 0x01, 0x02, 0x04, 0x10, 0x20
-_NOBODY = 2**32 - 1
+_NO_ID = 2**32 - 1
 """The id in entries that are not about a named user or group."""
 _ALL, _READ = 0o7, 0o5
 
@@ -25,7 +25,7 @@ Entries = dict[tuple[int, int], int]
 """Permissions by tag and id."""
 
 
-def admit(directory: Path, uid: int) -> None:
+def grant_full_access(directory: Path, uid: int) -> None:
     """Let the user `uid` and the directory's owner read and change it, and everything that is created in it later.
 
     Raises OSError, for example if the file system does not support ACLs.
@@ -33,36 +33,36 @@ def admit(directory: Path, uid: int) -> None:
     owner = directory.stat().st_uid
     # The order matters: setting the access ACL changes the directory's mode, from which a new default ACL is derived.
     for name in (_DEFAULT, _ACCESS):
-        _extend(directory, name, {(_USER, owner): _ALL, (_USER, uid): _ALL, (_MASK, _NOBODY): _ALL})
+        _update_acl(directory, name, {(_USER, owner): _ALL, (_USER, uid): _ALL, (_MASK, _NO_ID): _ALL})
 
 
-def let_read(directory: Path, uids: Iterable[int]) -> None:
+def grant_read_access(directory: Path, uids: Iterable[int]) -> None:
     """Let users list and enter a directory, in addition to any rights that they already have. Raises OSError."""
-    current_entries = _read(directory, _ACCESS)
+    current_entries = _read_acl(directory, _ACCESS)
     readers = {(_USER, uid): current_entries.get((_USER, uid), 0) | _READ for uid in uids}
     # On a directory with an ACL, the group bits of the mode hold the ACL's mask.
     mask = directory.stat().st_mode >> 3 & _ALL
-    _extend(directory, _ACCESS, readers | {(_MASK, _NOBODY): mask | _READ})
+    _update_acl(directory, _ACCESS, readers | {(_MASK, _NO_ID): mask | _READ})
 
 
-def _extend(directory: Path, name: str, new_entries: Entries) -> None:
+def _update_acl(directory: Path, name: str, new_entries: Entries) -> None:
     """Add or replace entries in the ACL that is stored in the extended attribute `name`.
 
     If the directory has no such ACL yet, it starts from the permissions in the directory's mode.
     """
     mode = directory.stat().st_mode
     entries_of_mode = {
-        (_OWNER, _NOBODY): mode >> 6 & _ALL,
-        (_GROUP, _NOBODY): mode >> 3 & _ALL,
-        (_OTHERS, _NOBODY): mode & _ALL,
+        (_OWNER, _NO_ID): mode >> 6 & _ALL,
+        (_GROUP, _NO_ID): mode >> 3 & _ALL,
+        (_OTHERS, _NO_ID): mode & _ALL,
     }
-    entries = (_read(directory, name) or entries_of_mode) | new_entries
+    entries = (_read_acl(directory, name) or entries_of_mode) | new_entries
 
     content = b"".join(_ENTRY.pack(tag, entries[tag, entry_id], entry_id) for tag, entry_id in sorted(entries))
     os.setxattr(directory, name, _VERSION + content)
 
 
-def _read(directory: Path, name: str) -> Entries:
+def _read_acl(directory: Path, name: str) -> Entries:
     """Return the entries of the ACL in the extended attribute `name`. The result is empty if there is no such ACL."""
     with suppress(OSError):  # it has no such list
         content = os.getxattr(directory, name)[len(_VERSION) :]

@@ -10,14 +10,14 @@ from __future__ import annotations
 import importlib
 import sys
 
-from mesosctl.runtime.imports import importing
+from mesosctl.runtime.imports import speed_up_imports
 
-_OF_SERVERS = (".launch", "kazoo.client")
-_FOR_DOCKER = (".agent.containerizer.docker", ".agent.nested.docker_sessions", ".executor.docker")
+_SERVER_MODULES = (".launch", "kazoo.client")
+_DOCKER_MODULES = (".agent.containerizer.docker", ".agent.nested.docker_sessions", ".executor.docker")
 MODULES = {
-    "mesos-master": (".master.program", *_OF_SERVERS),
-    "mesos-agent": (".agent.program", ".executor.fork_server", *_OF_SERVERS, *_FOR_DOCKER),
-    "marathon": (".marathon.program", *_OF_SERVERS),
+    "mesos-master": (".master.program", *_SERVER_MODULES),
+    "mesos-agent": (".agent.program", ".executor.fork_server", *_SERVER_MODULES, *_DOCKER_MODULES),
+    "marathon": (".marathon.program", *_SERVER_MODULES),
     "mesos-ingress": (".ingress.controller",),
     "mesos-names": (".names.controller",),
 }
@@ -25,7 +25,7 @@ MODULES = {
 
 
 def main() -> None:
-    with importing():
+    with speed_up_imports():
         for service in sys.argv[1:]:
             for module in MODULES[service]:
                 importlib.import_module(module, __package__)

@@ -22,25 +22,27 @@ class Rights(NamedTuple):
     """Types of calls of the operator API."""
 
 
-def _names(text: str) -> frozenset[str]:
+def _split_names(text: str) -> frozenset[str]:
     return frozenset(text.split())
 
 
-_METRICS = _names("/metrics/snapshot /metrics/prometheus /monitor/statistics /system/stats.json /slaves /set-aside")
-VIEWS = _METRICS | _names(
+_METRICS = _split_names(
+    "/metrics/snapshot /metrics/prometheus /monitor/statistics /system/stats.json /slaves /set-aside"
+)
+VIEWS = _METRICS | _split_names(
     "/state /state-summary /frameworks /tasks /roles /containers /volumes /flags /maintenance/status "
     "/files/browse /files/read /files/download /page/agents/unreachable /page/agents/{id}/{path} "
     "/monitor/usage /page/agents/usage"
 )
 """Routes that only read, whatever the method."""
 _READ_ROUTES = VIEWS | {"/quota", "/weights", "/maintenance/schedule", "POST /api/v1", "POST /page/agents/{id}/api/v1"}
-READING_CALLS = _names(
+READING_CALLS = _split_names(
     "GET_HEALTH GET_VERSION GET_METRICS GET_FLAGS GET_LOGGING_LEVEL GET_STATE GET_MASTER GET_AGENT GET_AGENTS "
     "GET_FRAMEWORKS GET_EXECUTORS GET_TASKS GET_CONTAINERS GET_OPERATIONS GET_RESOURCE_PROVIDERS GET_ROLES GET_WEIGHTS "
     "GET_QUOTA GET_MAINTENANCE_SCHEDULE GET_MAINTENANCE_STATUS SUBSCRIBE LIST_FILES READ_FILE"
 )
 """Calls that change nothing."""
-_SESSION_CALLS = _names(
+_SESSION_CALLS = _split_names(
     "LAUNCH_NESTED_CONTAINER_SESSION ATTACH_CONTAINER_INPUT ATTACH_CONTAINER_OUTPUT WAIT_NESTED_CONTAINER "
     "WAIT_CONTAINER KILL_NESTED_CONTAINER KILL_CONTAINER REMOVE_NESTED_CONTAINER REMOVE_CONTAINER"
 )

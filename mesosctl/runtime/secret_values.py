@@ -48,7 +48,7 @@ def without_login(uri: str) -> str:
     return split_login(uri)[0]
 
 
-def redacted(message: M) -> M:
+def redact_secrets(message: M) -> M:
     """Return a copy of a message without the values of secrets, passwords, and the logins in URIs, at any depth.
 
     A message that has nothing to remove may be returned as it is.
@@ -66,28 +66,28 @@ def redacted(message: M) -> M:
         case _:
             # Any other message is copied with those fields redacted that can contain something confidential.
             kind: type = type(shown)
-            values = ((name, getattr(shown, name)) for name in _confidential_fields(kind))
-            if changes := {name: _redacted_field(value) for name, value in values if value}:
+            values = ((name, getattr(shown, name)) for name in _find_confidential_fields(kind))
+            if changes := {name: _redact_field(value) for name, value in values if value}:
                 shown = replace(shown, **changes)
 
     result: M = shown
     return result
 
 
-def _redacted_field(value: Any) -> Any:
+def _redact_field(value: Any) -> Any:
     """Redact the value of a field, which is a message, a tuple of messages, or a dict of them."""
     if isinstance(value, dict):
-        return {key: redacted(element) for key, element in value.items()}
-    return tuple(map(redacted, value)) if isinstance(value, tuple) else redacted(value)
+        return {key: redact_secrets(element) for key, element in value.items()}
+    return tuple(map(redact_secrets, value)) if isinstance(value, tuple) else redact_secrets(value)
 
 
 @cache
-def _confidential_fields(message: type[WireMessage]) -> tuple[str, ...]:
+def _find_confidential_fields(message: type[WireMessage]) -> tuple[str, ...]:
     """Return the names of a message type's fields that can contain a secret, a credential or a URI, at any depth."""
     return tuple(
         field.name
         for field in fields(message)
         if field.kind == "message"
         and field.type is not message
-        and (field.type in (Secret, Credential, CommandInfo.URI) or _confidential_fields(field.type))
+        and (field.type in (Secret, Credential, CommandInfo.URI) or _find_confidential_fields(field.type))
     )

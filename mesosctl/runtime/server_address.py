@@ -17,7 +17,7 @@ class ServerAddress:
     hostname: str
 
 
-def resolve(
+def resolve_server_address(
     ip: str | None,
     port: int,
     hostname: str | None,
@@ -33,19 +33,19 @@ def resolve(
     """
     advertised_ip = advertise_ip or ip or socket.gethostbyname(socket.gethostname())
     return ServerAddress(
-        listen_ip=ip or all_addresses(advertised_ip),
+        listen_ip=ip or choose_wildcard_address(advertised_ip),
         listen_port=port,
         ip=advertised_ip,
         port=advertise_port or port,
-        hostname=hostname or (_name(advertised_ip) if lookup else advertised_ip),
+        hostname=hostname or (_look_up_hostname(advertised_ip) if lookup else advertised_ip),
     )
 
 
-def all_addresses(advertised: str) -> str:
+def choose_wildcard_address(advertised: str) -> str:
     """Return the address for listening on all interfaces: `::` if `advertised` is an IPv6 address, else `0.0.0.0`."""
     return "::" if ":" in advertised else "0.0.0.0"
 
 
-def _name(ip: str) -> str:
+def _look_up_hostname(ip: str) -> str:
     """Return the name of an address, or the address if it has none."""
     return socket.getnameinfo((ip, 0), 0)[0]

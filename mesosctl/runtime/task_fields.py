@@ -16,7 +16,7 @@ from typing import Any
 
 import msgspec
 
-from mesosctl.runtime.container_info import BRIDGE_NETWORK, in_docker
+from mesosctl.runtime.container_info import BRIDGE_NETWORK, runs_in_docker
 from mesosctl.runtime.protocol import basics, containers, tasks
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, LinuxInfo, NetworkInfo
 from mesosctl.runtime.protocol.resources import Image, MountPropagation, Resource, Value, Volume
@@ -58,24 +58,24 @@ class FieldRule(msgspec.Struct, frozen=True):
     refuses: Refuses | None = None
 
 
-def _implemented(*names: str, **notes: str) -> dict[str, FieldRule]:
+def _mark_implemented(*names: str, **notes: str) -> dict[str, FieldRule]:
     """Return the rules for implemented fields. A field that is given as a keyword gets its value as a note."""
     return {name: FieldRule(Support.IMPLEMENTED, note) for name, note in (dict.fromkeys(names, "") | notes).items()}
 
 
-def _harmless(reason: str) -> FieldRule:
+def _mark_harmless(reason: str) -> FieldRule:
     return FieldRule(Support.HARMLESS, reason)
 
 
-def _refused(reason: str) -> FieldRule:
+def _refuse_always(reason: str) -> FieldRule:
     return FieldRule(Support.REFUSED, reason, lambda message, place: True)
 
 
-def _refused_if(refuses: Refuses, reason: str) -> FieldRule:
+def _refuse_if(refuses: Refuses, reason: str) -> FieldRule:
     return FieldRule(Support.PARTLY, reason, refuses)
 
 
-def _on_host(message: object, place: Place) -> bool:
+def _runs_on_host(message: object, place: Place) -> bool:
     return place is not Place.DOCKER
 
 
@@ -95,7 +95,7 @@ def _contradicts_docker(container: ContainerInfo, place: Place) -> bool:
     return False
 
 
-def _lacks_source(source: Volume.Source, place: Place) -> bool:
+def _is_unsupported_source(source: Volume.Source, place: Place) -> bool:
     """Check whether a volume has a type of source that cannot be mounted where the task runs."""
     in_engine = source.type is _Source.Type.DOCKER_VOLUME and place is Place.DOCKER
     return not in_engine and source.type not in (_Source.Type.HOST_PATH, _Source.Type.SANDBOX_PATH, _Source.Type.SECRET)
@@ -107,12 +107,12 @@ _Disk = Resource.DiskInfo
 _SHOWN = "shown in the state, for service discovery and other clients"
 _OFFERED = "must match the offer"
 _CHECK_COMMAND = "runs as the task does; as in Apache Mesos, its own `user` and `uris` are not needed"
-_CNI_ONLY = _harmless("only CNI plugins read it")
-_CAPABILITIES = _refused("capabilities are not set; use type DOCKER with the parameters `cap-add` and `cap-drop`")
+_CNI_ONLY = _mark_harmless("only CNI plugins read it")
+_CAPABILITIES = _refuse_always("capabilities are not set; use type DOCKER with the parameters `cap-add` and `cap-drop`")
 _ONLY_DOCKER_IMAGES = "only Docker images are run"
 
 FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
-    TaskInfo: _implemented(
+    TaskInfo: _mark_implemented(
         *("name", "task_id", "agent_id", "resources", "command", "container", "health_check", "check", "kill_policy"),
         *("labels", "max_completion_time"),
         executor="a framework's own executor gets the task as it is, and decides what the other fields mean",
@@ -120,65 +120,67 @@ FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
         discovery=_SHOWN,
         limits="enforced in Docker, and on the host by `tasks.enforce_cpus` and `tasks.enforce_mem`",
     ),
-    ExecutorInfo: _implemented(
+    ExecutorInfo: _mark_implemented(
         *("executor_id", "type", "framework_id", "command", "container", "resources", "name", "source", "labels"),
         "shutdown_grace_period",
         data="passed to the executor",
         discovery=_SHOWN,
     ),
-    CommandInfo: _implemented(
+    CommandInfo: _mark_implemented(
         *("uris", "environment", "shell", "value", "arguments"),
         user="without it, a container of type DOCKER runs as its image's user, not as the framework's",
     ),
-    CommandInfo.URI: _implemented("value", "executable", "extract", "cache", "output_file"),
-    containers.Environment: _implemented("variables"),
-    containers.Environment.Variable: _implemented("name", "type", "value", "secret"),
+    CommandInfo.URI: _mark_implemented("value", "executable", "extract", "cache", "output_file"),
+    containers.Environment: _mark_implemented("variables"),
+    containers.Environment.Variable: _mark_implemented("name", "type", "value", "secret"),
     basics.Secret: {
-        **_implemented("type", "value"),
-        "reference": _refused("agents have no secret store; send a secret of type VALUE"),
+        **_mark_implemented("type", "value"),
+        "reference": _refuse_always("agents have no secret store; send a secret of type VALUE"),
     },
-    basics.Secret.Value: _implemented("data"),
+    basics.Secret.Value: _mark_implemented("data"),
     ContainerInfo: {
-        **_implemented("type", "volumes", "linux_info", "tty_info"),
-        "hostname": _refused_if(_on_host, "a task without an image has the name of its host"),
-        "docker": _refused_if(
+        **_mark_implemented("type", "volumes", "linux_info", "tty_info"),
+        "hostname": _refuse_if(_runs_on_host, "a task without an image has the name of its host"),
+        "docker": _refuse_if(
             lambda container, place: container.type is ContainerInfo.Type.MESOS,
             "a container of type MESOS has its image in `mesos.image`",
         ),
-        "mesos": _refused_if(
+        "mesos": _refuse_if(
             lambda container, place: container.type is ContainerInfo.Type.DOCKER and container.mesos.image,
             "a container of type DOCKER has its image in `docker.image`",
         ),
-        "network_infos": _refused_if(
+        "network_infos": _refuse_if(
             _contradicts_docker, "with type DOCKER, they must agree with `docker.network` and `docker.port_mappings`"
         ),
-        "rlimit_info": _refused_if(
+        "rlimit_info": _refuse_if(
             lambda container, place: place is Place.POD and container.rlimit_info.rlimits,
             "the containers of a pod have the resource limits of the agent",
         ),
     },
-    ContainerInfo.DockerInfo: _implemented(
+    ContainerInfo.DockerInfo: _mark_implemented(
         *("image", "network", "port_mappings", "privileged", "force_pull_image", "volume_driver"),
         parameters="an unknown one fails the task, with its name in the message",
     ),
-    ContainerInfo.DockerInfo.PortMapping: _implemented("host_port", "container_port", "protocol"),
+    ContainerInfo.DockerInfo.PortMapping: _mark_implemented("host_port", "container_port", "protocol"),
     ContainerInfo.MesosInfo: {
-        "image": _refused_if(lambda mesos, place: place is Place.POD, "the containers of a pod run without images")
+        "image": _refuse_if(lambda mesos, place: place is Place.POD, "the containers of a pod run without images")
     },
     Image: {
-        **_implemented("docker", "cached"),
-        "type": _refused_if(lambda image, place: image.type is not Image.Type.DOCKER, _ONLY_DOCKER_IMAGES),
-        "appc": _refused(_ONLY_DOCKER_IMAGES),
+        **_mark_implemented("docker", "cached"),
+        "type": _refuse_if(lambda image, place: image.type is not Image.Type.DOCKER, _ONLY_DOCKER_IMAGES),
+        "appc": _refuse_always(_ONLY_DOCKER_IMAGES),
     },
-    Image.Docker: _implemented("name", "credential", config="a Docker configuration with the login for the registry"),
-    basics.Credential: _implemented("principal", "secret"),
+    Image.Docker: _mark_implemented(
+        "name", "credential", config="a Docker configuration with the login for the registry"
+    ),
+    basics.Credential: _mark_implemented("principal", "secret"),
     NetworkInfo: {
-        **_implemented("ip_addresses"),
-        "name": _refused_if(
+        **_mark_implemented("ip_addresses"),
+        "name": _refuse_if(
             lambda network, place: network.name and place is not Place.DOCKER,
             "a task without an image uses the network of its host",
         ),
-        "port_mappings": _refused_if(
+        "port_mappings": _refuse_if(
             lambda network, place: (
                 place is not Place.DOCKER
                 and any(mapping.host_port != mapping.container_port for mapping in network.port_mappings)
@@ -189,142 +191,147 @@ FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
         "labels": _CNI_ONLY,
     },
     NetworkInfo.IPAddress: {
-        "protocol": _harmless("a container gets an address of each protocol that its network has"),
-        "ip_address": _refused("the network chooses the address; use type DOCKER with the parameter `ip`"),
+        "protocol": _mark_harmless("a container gets an address of each protocol that its network has"),
+        "ip_address": _refuse_always("the network chooses the address; use type DOCKER with the parameter `ip`"),
     },
-    NetworkInfo.PortMapping: _implemented("host_port", "container_port", "protocol"),
+    NetworkInfo.PortMapping: _mark_implemented("host_port", "container_port", "protocol"),
     LinuxInfo: {
-        **_implemented("seccomp", share_cgroups="false gives a container of a pod limits of its own"),
+        **_mark_implemented("seccomp", share_cgroups="false gives a container of a pod limits of its own"),
         "capability_info": _CAPABILITIES,
         "bounding_capabilities": _CAPABILITIES,
         "effective_capabilities": _CAPABILITIES,
-        "share_pid_namespace": _refused_if(
+        "share_pid_namespace": _refuse_if(
             lambda linux, place: linux.share_pid_namespace and place is Place.DOCKER,
             "a task with an image has process ids of its own; use type DOCKER with the parameter `pid`",
         ),
-        "ipc_mode": _refused_if(
+        "ipc_mode": _refuse_if(
             lambda linux, place: (linux.ipc_mode is LinuxInfo.IpcMode.PRIVATE) != (place is Place.DOCKER),
             "it is always PRIVATE for a task with an image, and SHARE_PARENT for others",
         ),
-        "shm_size": _refused_if(_on_host, "a task without an image uses /dev/shm of its host"),
+        "shm_size": _refuse_if(_runs_on_host, "a task without an image uses /dev/shm of its host"),
     },
     containers.SeccompInfo: {
-        "profile_name": _refused("agents have no profiles; use type DOCKER with the parameter `security-opt`"),
-        "unconfined": _refused_if(
+        "profile_name": _refuse_always("agents have no profiles; use type DOCKER with the parameter `security-opt`"),
+        "unconfined": _refuse_if(
             lambda seccomp, place: seccomp.unconfined and place is Place.DOCKER,
             "a task with an image has the engine's profile; use type DOCKER with the parameter `security-opt`",
         ),
     },
-    containers.RLimitInfo: _implemented("rlimits"),
-    containers.RLimitInfo.RLimit: _implemented("type", "hard", "soft"),
-    containers.TTYInfo: _implemented("window_size"),
-    containers.TTYInfo.WindowSize: _implemented("rows", "columns"),
+    containers.RLimitInfo: _mark_implemented("rlimits"),
+    containers.RLimitInfo.RLimit: _mark_implemented("type", "hard", "soft"),
+    containers.TTYInfo: _mark_implemented("window_size"),
+    containers.TTYInfo.WindowSize: _mark_implemented("rows", "columns"),
     Volume: {
-        **_implemented(
+        **_mark_implemented(
             *("container_path", "host_path", "source"),
             mode="RO is not enforced for symbolic links: the volumes of pods, and persistent volumes on the host",
         ),
-        "image": _refused("an image cannot be mounted as a volume"),
+        "image": _refuse_always("an image cannot be mounted as a volume"),
     },
     _Source: {
-        **_implemented("docker_volume", "host_path", "sandbox_path", "secret"),
-        "type": _refused_if(
-            _lacks_source, "a volume is a HOST_PATH, SANDBOX_PATH or SECRET, or a DOCKER_VOLUME of a task with an image"
+        **_mark_implemented("docker_volume", "host_path", "sandbox_path", "secret"),
+        "type": _refuse_if(
+            _is_unsupported_source,
+            "a volume is a HOST_PATH, SANDBOX_PATH or SECRET, or a DOCKER_VOLUME of a task with an image",
         ),
-        "csi_volume": _refused("there are no CSI volumes"),
+        "csi_volume": _refuse_always("there are no CSI volumes"),
     },
     _Source.DockerVolume: {
-        **_implemented("name", "driver"),
-        "driver_options": _refused_if(
+        **_mark_implemented("name", "driver"),
+        "driver_options": _refuse_if(
             lambda volume, place: volume.driver_options.parameter,
             "options are not passed to the driver; create the volume with `docker volume create`",
         ),
     },
-    _Source.HostPath: _implemented("path", "mount_propagation"),
+    _Source.HostPath: _mark_implemented("path", "mount_propagation"),
     MountPropagation: {
-        "mode": _refused_if(
+        "mode": _refuse_if(
             lambda propagation, place: propagation.mode is MountPropagation.Mode.BIDIRECTIONAL,
             "the mounts of a task never reach its host",
         )
     },
     _Source.SandboxPath: {
-        **_implemented("path"),
-        "type": _refused_if(
+        **_mark_implemented("path"),
+        "type": _refuse_if(
             lambda path, place: path.type is _Source.SandboxPath.Type.PARENT and place is not Place.POD,
             "only the containers of a pod have a parent",
         ),
     },
-    HealthCheck: _implemented(
+    HealthCheck: _mark_implemented(
         *("type", "http", "tcp", "delay_seconds", "interval_seconds", "timeout_seconds", "consecutive_failures"),
         "grace_period_seconds",
         command=_CHECK_COMMAND,
     ),
     HealthCheck.HTTPCheckInfo: {
-        **_implemented("port", "protocol", "scheme", "path"),
-        "statuses": _harmless("Apache Mesos does not use it either: 200 to 399 are healthy"),
+        **_mark_implemented("port", "protocol", "scheme", "path"),
+        "statuses": _mark_harmless("Apache Mesos does not use it either: 200 to 399 are healthy"),
     },
-    HealthCheck.TCPCheckInfo: _implemented("port", "protocol"),
-    CheckInfo: _implemented("type", "command", "http", "tcp", "delay_seconds", "interval_seconds", "timeout_seconds"),
-    CheckInfo.Command: _implemented(command=_CHECK_COMMAND),
-    CheckInfo.Http: _implemented("port", "path"),
-    CheckInfo.Tcp: _implemented("port"),
-    containers.KillPolicy: _implemented("grace_period"),
+    HealthCheck.TCPCheckInfo: _mark_implemented("port", "protocol"),
+    CheckInfo: _mark_implemented(
+        "type", "command", "http", "tcp", "delay_seconds", "interval_seconds", "timeout_seconds"
+    ),
+    CheckInfo.Command: _mark_implemented(command=_CHECK_COMMAND),
+    CheckInfo.Http: _mark_implemented("port", "path"),
+    CheckInfo.Tcp: _mark_implemented("port"),
+    containers.KillPolicy: _mark_implemented("grace_period"),
     Resource: {
-        **_implemented(
+        **_mark_implemented(
             *("type", "scalar", "ranges", "set", "role", "allocation_info", "reservation", "reservations", "disk"),
             "shared",
             name="`gpus` and custom resources are counted, not isolated",
             revocable=_OFFERED,
         ),
-        "provider_id": _refused("there are no resource providers"),
+        "provider_id": _refuse_always("there are no resource providers"),
     },
-    Resource.AllocationInfo: _implemented("role"),
-    Resource.ReservationInfo: _implemented("type", "role", "principal", "labels"),
-    _Disk: _implemented("persistence", "volume", source=_OFFERED),
-    _Disk.Persistence: _implemented("id", "principal"),
-    _Disk.Source: _implemented("type", "path", "mount", "vendor", "id", "metadata", "profile"),
-    _Disk.Source.Path: _implemented("root"),
-    _Disk.Source.Mount: _implemented("root"),
-    Value.Scalar: _implemented("value"),
-    Value.Ranges: _implemented("range"),
-    Value.Range: _implemented("begin", "end"),
-    Value.Set: _implemented("item"),
-    tasks.DiscoveryInfo: _implemented("visibility", "name", "environment", "location", "version", "ports", "labels"),
-    tasks.Ports: _implemented("ports"),
-    tasks.Port: _implemented("number", "name", "protocol", "visibility", "labels"),
-    basics.Labels: _implemented("labels"),
-    basics.Label: _implemented("key", "value"),
-    basics.Parameters: _implemented("parameter"),
-    basics.Parameter: _implemented("key", "value"),
-    basics.DurationInfo: _implemented("nanoseconds"),
-    basics.TaskID: _implemented("value"),
-    basics.AgentID: _implemented("value"),
-    basics.ExecutorID: _implemented("value"),
-    basics.FrameworkID: _implemented("value"),
+    Resource.AllocationInfo: _mark_implemented("role"),
+    Resource.ReservationInfo: _mark_implemented("type", "role", "principal", "labels"),
+    _Disk: _mark_implemented("persistence", "volume", source=_OFFERED),
+    _Disk.Persistence: _mark_implemented("id", "principal"),
+    _Disk.Source: _mark_implemented("type", "path", "mount", "vendor", "id", "metadata", "profile"),
+    _Disk.Source.Path: _mark_implemented("root"),
+    _Disk.Source.Mount: _mark_implemented("root"),
+    Value.Scalar: _mark_implemented("value"),
+    Value.Ranges: _mark_implemented("range"),
+    Value.Range: _mark_implemented("begin", "end"),
+    Value.Set: _mark_implemented("item"),
+    tasks.DiscoveryInfo: _mark_implemented(
+        "visibility", "name", "environment", "location", "version", "ports", "labels"
+    ),
+    tasks.Ports: _mark_implemented("ports"),
+    tasks.Port: _mark_implemented("number", "name", "protocol", "visibility", "labels"),
+    basics.Labels: _mark_implemented("labels"),
+    basics.Label: _mark_implemented("key", "value"),
+    basics.Parameters: _mark_implemented("parameter"),
+    basics.Parameter: _mark_implemented("key", "value"),
+    basics.DurationInfo: _mark_implemented("nanoseconds"),
+    basics.TaskID: _mark_implemented("value"),
+    basics.AgentID: _mark_implemented("value"),
+    basics.ExecutorID: _mark_implemented("value"),
+    basics.FrameworkID: _mark_implemented("value"),
 }
 
 
 def place_of(container: ContainerInfo | None) -> Place:
     """Return where a top-level container runs: in Docker or on the host."""
-    return Place.DOCKER if in_docker(container) else Place.HOST
+    return Place.DOCKER if runs_in_docker(container) else Place.HOST
 
 
-def refused_field(message: WireMessage | None, place: Place, path: str) -> str | None:
+def describe_unsupported_field(message: WireMessage | None, place: Place, path: str) -> str | None:
     """Return an error message about the first unsupported field of a message, or None if all are supported.
 
     `path` is the name by which the error refers to the message itself.
     """
-    refusal = _refusal(message, place) if message else None
+    refusal = _find_unsupported_field(message, place) if message else None
     return f"'{path}{refusal[0]}' is not supported: {refusal[1]}" if refusal else None
 
 
-def _refusal(message: WireMessage, place: Place) -> tuple[str, str] | None:
+def _find_unsupported_field(message: WireMessage, place: Place) -> tuple[str, str] | None:
     """Search a message and those nested in it for an unsupported field.
 
     Returns the path of the first such field, for example `.volumes[/data].image`, and the reason. Returns None if there
     is none.
     """
-    for name, rule, descends in _examined(type(message)):
+    for name, rule, descends in _list_fields_to_check(type(message)):
         value = getattr(message, name)
         if value is None or value == ():
             continue
@@ -333,17 +340,17 @@ def _refusal(message: WireMessage, place: Place) -> tuple[str, str] | None:
 
         if descends and isinstance(value, tuple):
             for index, item in enumerate(value):
-                if inner := _refusal(item, place):
+                if inner := _find_unsupported_field(item, place):
                     # An element of a list is identified by its name or its path, or else by its index.
                     key = getattr(item, "name", None) or getattr(item, "container_path", index)
                     return f".{name}[{key}]{inner[0]}", inner[1]
-        elif descends and (inner := _refusal(value, place)):
+        elif descends and (inner := _find_unsupported_field(value, place)):
             return f".{name}{inner[0]}", inner[1]
     return None
 
 
 @cache
-def _examined(message: type[WireMessage]) -> tuple[tuple[str, FieldRule, bool], ...]:
+def _list_fields_to_check(message: type[WireMessage]) -> tuple[tuple[str, FieldRule, bool], ...]:
     """Return the fields of a message type that can be refused, or that contain fields which can.
 
     Each entry has the field's name, its rule, and whether its nested fields must be checked. A task's executor is left
@@ -355,7 +362,7 @@ def _examined(message: type[WireMessage]) -> tuple[tuple[str, FieldRule, bool], 
         if field.type is ExecutorInfo:
             continue
         rule = rules[field.name]
-        descends = field.type in FIELDS and bool(_examined(field.type))
+        descends = field.type in FIELDS and bool(_list_fields_to_check(field.type))
         if rule.refuses or descends:
             entries.append((field.name, rule, descends))
     return tuple(entries)

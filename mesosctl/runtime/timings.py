@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator
 
-KEPT = 1000
+MAX_SAMPLES = 1000
 _PERCENTILES = {"p50": 0.5, "p90": 0.9, "p95": 0.95, "p99": 0.99, "p999": 0.999, "p9999": 0.9999}
 
 
@@ -16,7 +16,7 @@ class Timings:
         self.count = 0
         """The number of durations that were added since the program started, including those that are no longer kept.
         """
-        self._newest: deque[float] = deque(maxlen=KEPT)
+        self._newest: deque[float] = deque(maxlen=MAX_SAMPLES)
 
     def add(self, seconds: float) -> None:
         self.count += 1

@@ -24,14 +24,14 @@ from mesosctl.shared import client_tls
 
 PREFIX = "LIBPROCESS_SSL_"
 CA_FILE = PREFIX + "CA_FILE"
-_FOR_EXECUTORS = (
+_EXECUTOR_VARIABLES = (
     *("ENABLED", "SUPPORT_DOWNGRADE", "CA_FILE", "CA_DIR", "CIPHERS"),
     *("VERIFY_CERT", "VERIFY_SERVER_CERT", "VERIFY_IPADD"),
 )
 """The variables that executors need to connect to their agent. The agent's key and certificate are not among them."""
-_IDENTITY = ("CERT_FILE", "KEY_FILE")
-_REQUIRE = ("REQUIRE_CERT", "REQUIRE_CLIENT_CERT")
-_OLD = ("ENABLE_SSL_V3", "ENABLE_TLS_V1_0", "ENABLE_TLS_V1_1")
+_CERTIFICATE_VARIABLES = ("CERT_FILE", "KEY_FILE")
+_REQUIRE_CLIENT_VARIABLES = ("REQUIRE_CERT", "REQUIRE_CLIENT_CERT")
+_OBSOLETE_VERSION_VARIABLES = ("ENABLE_SSL_V3", "ENABLE_TLS_V1_0", "ENABLE_TLS_V1_1")
 
 
 class Client(msgspec.Struct, frozen=True):
@@ -58,7 +58,7 @@ class Tls(msgspec.Struct, frozen=True):
     warnings: tuple[str, ...] = ()
 
 
-def tls(environment: Mapping[str, str]) -> Tls | None:
+def load_server_tls(environment: Mapping[str, str]) -> Tls | None:
     """Return the TLS settings of a server, or None if TLS is off.
 
     Raises ValueError, with the name of the variable, if a setting is missing or invalid.
@@ -66,19 +66,19 @@ def tls(environment: Mapping[str, str]) -> Tls | None:
     settings = _Settings(environment)
     if not settings.enabled:
         return None
-    for name in _IDENTITY:
-        if not settings.text(name):
+    for name in _CERTIFICATE_VARIABLES:
+        if not settings.get_text(name):
             raise ValueError(f"{PREFIX}ENABLED needs {PREFIX}{name}")
 
-    server = settings.limited(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
-    settings.identify(server)
+    server = settings.restrict_versions_and_ciphers(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
+    settings.load_certificate(server)
     if settings.requires_clients:
         server.verify_mode = ssl.CERT_REQUIRED
         client_tls.set_ca_rules(server)
-        settings.trust(server)
+        settings.load_cas(server)
 
-    client_settings = settings.client()
-    settings.identify(client_settings.context)
+    client_settings = settings.make_client()
+    settings.load_certificate(client_settings.context)
     warnings = () if client_settings.context.verify_mode is ssl.CERT_REQUIRED else (_UNVERIFIED,)
     return Tls(server, client_settings, client_settings.downgrades, warnings)
 
@@ -86,47 +86,47 @@ def tls(environment: Mapping[str, str]) -> Tls | None:
 _UNVERIFIED = f"The certificates of servers are not verified: set {PREFIX}VERIFY_SERVER_CERT=true and {PREFIX}CA_FILE"
 
 
-def client(environment: Mapping[str, str]) -> Client | None:
+def load_client_tls(environment: Mapping[str, str]) -> Client | None:
     """Return the TLS settings of a client, which needs no certificate of its own. Raises ValueError."""
     settings = _Settings(environment)
-    return _identified_client(settings) if settings.enabled else None
+    return _make_client_with_certificate(settings) if settings.enabled else None
 
 
-def zookeeper(environment: Mapping[str, str]) -> ssl.SSLContext | None:
+def load_zookeeper_tls(environment: Mapping[str, str]) -> ssl.SSLContext | None:
     """Return the TLS context for connections to ZooKeeper, or None if they do not use TLS. Raises ValueError.
 
     `SUPPORT_DOWNGRADE` does not apply, because every connection begins by sending the password.
     """
     settings = _Settings(environment)
-    return _identified_client(settings).context if settings.zookeeper else None
+    return _make_client_with_certificate(settings).context if settings.zookeeper else None
 
 
-def _identified_client(settings: _Settings) -> Client:
+def _make_client_with_certificate(settings: _Settings) -> Client:
     """Return the settings of a client that presents its own certificate, if one is configured."""
-    client_settings = settings.client()
-    if settings.text("CERT_FILE") and settings.text("KEY_FILE"):
-        settings.identify(client_settings.context)
+    client_settings = settings.make_client()
+    if settings.get_text("CERT_FILE") and settings.get_text("KEY_FILE"):
+        settings.load_certificate(client_settings.context)
     return client_settings
 
 
 @cache
-def unverified() -> Client:
+def get_unverified_client() -> Client:
     """Return client settings that verify nothing, for a client without TLS settings whose server insists on TLS."""
     return Client(client_tls.create_unverified_context(), by_address=True)
 
 
 def has_certificate(environment: Mapping[str, str]) -> bool:
-    return all(environment.get(PREFIX + name) for name in _IDENTITY)
+    return all(environment.get(PREFIX + name) for name in _CERTIFICATE_VARIABLES)
 
 
-def trust_named(context: ssl.SSLContext, environment: Mapping[str, str]) -> None:
+def trust_configured_cas(context: ssl.SSLContext, environment: Mapping[str, str]) -> None:
     """Make a context also trust the CAs in `CA_FILE` and `CA_DIR`, if set, and refuse revoked certificates.
 
     Raises ValueError if the CAs cannot be loaded.
     """
     settings = _Settings(environment)
-    if settings.text("CA_FILE") or settings.text("CA_DIR"):
-        settings.trust(context)
+    if settings.get_text("CA_FILE") or settings.get_text("CA_DIR"):
+        settings.load_cas(context)
     settings.refuse_revoked(context)
 
 
@@ -136,8 +136,8 @@ def executor_variables(environment: Mapping[str, str]) -> dict[str, str]:
     If the agent requires client certificates, its executors are given the agent's own certificate and key.
     """
     settings = _Settings(environment)
-    names = (*_FOR_EXECUTORS, *(_IDENTITY if settings.requires_clients else ()))
-    variables = {PREFIX + name: settings.text(name) for name in names}
+    names = (*_EXECUTOR_VARIABLES, *(_CERTIFICATE_VARIABLES if settings.requires_clients else ()))
+    variables = {PREFIX + name: settings.get_text(name) for name in names}
     return {name: value for name, value in variables.items() if value} if settings.enabled else {}
 
 
@@ -148,38 +148,42 @@ class _Settings:
     """
 
     def __init__(self, environment: Mapping[str, str]) -> None:
-        self._given = {
+        self._variables = {
             name.removeprefix(PREFIX): value for name, value in environment.items() if name.startswith(PREFIX)
         }
-        self.enabled = self.switch("ENABLED")
-        self.zookeeper = self.switch("ZOOKEEPER")
+        self.enabled = self.get_bool("ENABLED")
+        self.zookeeper = self.get_bool("ZOOKEEPER")
         if self.zookeeper and not self.enabled:
             raise ValueError(f"{PREFIX}ZOOKEEPER needs {PREFIX}ENABLED")
-        self.requires_clients = any(self.switch(name) for name in _REQUIRE)
+        self.requires_clients = any(self.get_bool(name) for name in _REQUIRE_CLIENT_VARIABLES)
 
-    def text(self, name: str) -> str:
-        return self._given.get(name, "")
+    def get_text(self, name: str) -> str:
+        return self._variables.get(name, "")
 
-    def switch(self, name: str, default: bool = False) -> bool:
-        value = self._given.get(name, "").lower()
+    def get_bool(self, name: str, default: bool = False) -> bool:
+        value = self._variables.get(name, "").lower()
         if value not in ("", "0", "1", "false", "true"):
             raise ValueError(f"{PREFIX}{name} is neither true nor false: {value}")
         return value in ("1", "true") if value else default
 
-    def client(self) -> Client:
+    def make_client(self) -> Client:
         """Return the settings of a client, without a certificate of its own."""
-        if self.switch("VERIFY_CERT") or self.switch("VERIFY_SERVER_CERT") or self.switch("REQUIRE_CERT"):
-            with self._naming_the_ca_variables():
-                context = client_tls.create_context(ca_file=self.text("CA_FILE"), ca_folder=self.text("CA_DIR"))
+        if self.get_bool("VERIFY_CERT") or self.get_bool("VERIFY_SERVER_CERT") or self.get_bool("REQUIRE_CERT"):
+            with self._explain_ca_errors():
+                context = client_tls.create_context(ca_file=self.get_text("CA_FILE"), ca_folder=self.get_text("CA_DIR"))
             self.refuse_revoked(context)
         else:
             context = client_tls.create_unverified_context()
-        return Client(self.limited(context), self.switch("VERIFY_IPADD"), self.switch("SUPPORT_DOWNGRADE"))
+        return Client(
+            self.restrict_versions_and_ciphers(context),
+            self.get_bool("VERIFY_IPADD"),
+            self.get_bool("SUPPORT_DOWNGRADE"),
+        )
 
-    def limited(self, context: ssl.SSLContext) -> ssl.SSLContext:
+    def restrict_versions_and_ciphers(self, context: ssl.SSLContext) -> ssl.SSLContext:
         """Restrict a context to the configured TLS versions and ciphers, and return it."""
-        for name in _OLD:
-            if self.switch(name):
+        for name in _OBSOLETE_VERSION_VARIABLES:
+            if self.get_bool(name):
                 raise ValueError(f"{PREFIX}{name} is not supported: TLS 1.2 is the oldest")
 
         enabled_versions = [
@@ -188,22 +192,22 @@ class _Settings:
                 ("ENABLE_TLS_V1_2", ssl.TLSVersion.TLSv1_2),
                 ("ENABLE_TLS_V1_3", ssl.TLSVersion.TLSv1_3),
             )
-            if self.switch(name, default=True)
+            if self.get_bool(name, default=True)
         ]
         if not enabled_versions:
             raise ValueError(f"{PREFIX}ENABLE_TLS_V1_2 and {PREFIX}ENABLE_TLS_V1_3 are both off")
         context.minimum_version, context.maximum_version = enabled_versions[0], enabled_versions[-1]
 
-        if ciphers := self.text("CIPHERS"):
+        if ciphers := self.get_text("CIPHERS"):
             try:
                 context.set_ciphers(ciphers)
             except ssl.SSLError:
                 raise ValueError(f"{PREFIX}CIPHERS lists no cipher that OpenSSL supports: {ciphers}") from None
         return context
 
-    def identify(self, context: ssl.SSLContext) -> None:
+    def load_certificate(self, context: ssl.SSLContext) -> None:
         """Load the program's own certificate and key into a context."""
-        cert, key = self.text("CERT_FILE"), self.text("KEY_FILE")
+        cert, key = self.get_text("CERT_FILE"), self.get_text("KEY_FILE")
         try:
             context.load_cert_chain(cert, key)
         except OSError as error:  # this includes ssl.SSLError
@@ -211,23 +215,23 @@ class _Settings:
             raise ValueError(f"Cannot load {PREFIX}CERT_FILE {cert} with {PREFIX}KEY_FILE {key}: {reason}") from None
 
     def refuse_revoked(self, context: ssl.SSLContext) -> None:
-        if path := self.text("REVOKED_FILE"):
+        if path := self.get_text("REVOKED_FILE"):
             refuse_revoked(context, path)
 
-    def trust(self, context: ssl.SSLContext) -> None:
+    def load_cas(self, context: ssl.SSLContext) -> None:
         """Make a context trust the configured CAs, or those of the system if none are configured."""
-        file, folder = self.text("CA_FILE"), self.text("CA_DIR")
-        with self._naming_the_ca_variables():
+        file, folder = self.get_text("CA_FILE"), self.get_text("CA_DIR")
+        with self._explain_ca_errors():
             if file or folder:
                 context.load_verify_locations(file or None, folder or None)
             else:
                 context.load_default_certs()
 
     @contextmanager
-    def _naming_the_ca_variables(self) -> Iterator[None]:
+    def _explain_ca_errors(self) -> Iterator[None]:
         """Turn a failure to read the CAs into a ValueError that says which variables to correct."""
         try:
             yield
         except OSError as error:
-            path, reason = self.text("CA_FILE") or self.text("CA_DIR"), error.strerror or error
+            path, reason = self.get_text("CA_FILE") or self.get_text("CA_DIR"), error.strerror or error
             raise ValueError(f"Cannot load {PREFIX}CA_FILE or CA_DIR {path}: {reason}") from None

@@ -12,9 +12,9 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
 
-from mesosctl.runtime.tls import Client, unverified
+from mesosctl.runtime.tls import Client, get_unverified_client
 
-PATIENCE_SECONDS = 5.0
+PROBE_TIMEOUT_SECONDS = 5.0
 """How long a probe waits for the connection, and then for the answer."""
 _TLS_ANSWERS = (b"\x15", b"\x16")
 """The first byte of a TLS alert record, and of a TLS handshake record."""
@@ -39,10 +39,10 @@ class TlsChoice:
         ValueError, the old settings are kept.
         """
         self._read_again = read_again
-        self._own = own
-        self._probes = asks_first and own is not None and own.downgrades
+        self._own_settings = own
+        self._should_probe = asks_first and own is not None and own.downgrades
 
-    def failed(self) -> bool:
+    def record_failure(self) -> bool:
         """Record that a connection has failed, perhaps because the server expects the other protocol.
 
         From now on, the server is probed before each connection. Returns True if the next connection may use other
@@ -50,28 +50,28 @@ class TlsChoice:
         """
         if self._read_again:
             with suppress(ValueError):
-                self._own = self._read_again()
+                self._own_settings = self._read_again()
 
-        may_change = not self._probes and (self._own is None or self._own.downgrades)
-        self._probes = True
+        may_change = not self._should_probe and (self._own_settings is None or self._own_settings.downgrades)
+        self._should_probe = True
         return may_change
 
-    async def settings(self, host: str, port: int) -> Client | None:
+    async def choose_settings(self, host: str, port: int) -> Client | None:
         """Return the TLS settings for the next connection to a server, or None for plain HTTP.
 
         Raises OSError if the server is probed and cannot be reached.
         """
-        own = self._own
-        if not self._probes or (own and not own.downgrades):
+        own = self._own_settings
+        if not self._should_probe or (own and not own.downgrades):
             return own
 
         if own:
             return own if await offers_tls(host, port) else None
         only_tls = not await accepts_plain(host, port) and await offers_tls(host, port)
-        return unverified() if only_tls else None
+        return get_unverified_client() if only_tls else None
 
 
-async def scheme_of(host: str, port: int, *, secure: bool) -> str:
+async def choose_scheme(host: str, port: int, *, secure: bool) -> str:
     """Return "https" or "http", the scheme with which to forward a request to a server.
 
     `secure` says whether the request arrived by HTTPS. Its scheme is kept if the server accepts it. Raises OSError if
@@ -84,21 +84,21 @@ async def scheme_of(host: str, port: int, *, secure: bool) -> str:
 
 async def offers_tls(host: str, port: int) -> bool:
     """Check whether the server accepts TLS. Raises OSError if nobody listens there."""
-    return await _first_byte(host, port, _client_hello()) in _TLS_ANSWERS
+    return await _fetch_first_byte(host, port, _make_client_hello()) in _TLS_ANSWERS
 
 
 async def accepts_plain(host: str, port: int) -> bool:
     """Check whether the server answers plain HTTP. Raises OSError if nobody listens there."""
-    return await _first_byte(host, port, _PLAIN_REQUEST) == b"H"
+    return await _fetch_first_byte(host, port, _PLAIN_REQUEST) == b"H"
 
 
-async def _first_byte(host: str, port: int, request: bytes) -> bytes:
+async def _fetch_first_byte(host: str, port: int, request: bytes) -> bytes:
     """Send a request to a server, and return the first byte of its answer, or b"" if it does not answer."""
-    async with asyncio.timeout(PATIENCE_SECONDS):
+    async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
         reader, writer = await asyncio.open_connection(host, port)
 
     try:
-        async with asyncio.timeout(PATIENCE_SECONDS):
+        async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
             writer.write(request)
             return await reader.read(1)
     except OSError:
@@ -108,9 +108,9 @@ async def _first_byte(host: str, port: int, request: bytes) -> bytes:
 
 
 @cache
-def _client_hello() -> bytes:
+def _make_client_hello() -> bytes:
     """Return the bytes with which a TLS client begins its handshake."""
     written = ssl.MemoryBIO()
     with suppress(ssl.SSLWantReadError):
-        unverified().context.wrap_bio(ssl.MemoryBIO(), written).do_handshake()
+        get_unverified_client().context.wrap_bio(ssl.MemoryBIO(), written).do_handshake()
     return written.read()

@@ -8,7 +8,7 @@ from pathlib import Path
 VERSION = "1.11.0"
 
 
-def about() -> dict[str, str | float]:
+def describe_version() -> dict[str, str | float]:
     """Return the JSON object of the endpoint `/version`. Its build date is the time when this package was installed."""
     installed = datetime.fromtimestamp(Path(__file__).stat().st_mtime, UTC)
     return {

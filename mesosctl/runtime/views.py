@@ -14,8 +14,8 @@ from mesosctl.runtime.protocol import tasks as wire
 from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID
 from mesosctl.runtime.protocol.resources import Attribute, Resource
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
-from mesosctl.runtime.resources import Resources, summary
-from mesosctl.runtime.secret_values import redacted
+from mesosctl.runtime.resources import Resources, summarize_resources
+from mesosctl.runtime.secret_values import redact_secrets
 
 Json = dict[str, Any]
 
@@ -37,7 +37,7 @@ def _attribute_view(attribute: Attribute) -> float | str:
 
 def reservations_view(resources: Resources) -> dict[str, Json]:
     """Return the reserved resources by role."""
-    return {role: summary(reserved) for role, reserved in resources.reservations().items()}
+    return {role: summarize_resources(reserved) for role, reserved in resources.reservations().items()}
 
 
 def role_of(resources: Iterable[Resource]) -> str:
@@ -67,7 +67,7 @@ def task_view(
         "executor_id": executor_id or "",
         "slave_id": info.agent_id.value,
         "state": state,
-        "resources": summary(resources),
+        "resources": summarize_resources(resources),
         "role": role_of(info.resources),
         "statuses": [_status_view(status) for status in statuses],
     }
@@ -79,9 +79,9 @@ def task_view(
     if info.discovery:
         view["discovery"] = info.discovery
     if info.container:
-        view["container"] = redacted(info.container)
+        view["container"] = redact_secrets(info.container)
     if info.health_check:
-        view["health_check"] = redacted(info.health_check)
+        view["health_check"] = redact_secrets(info.health_check)
     return view
 
 
@@ -98,7 +98,7 @@ def _status_view(status: TaskStatus) -> Json:
     return view
 
 
-def task_message(
+def make_task_message(
     info: TaskInfo,
     framework_id: FrameworkID,
     executor_id: ExecutorID | None,
@@ -125,8 +125,8 @@ def task_message(
         status_update_uuid=told.uuid if told else None,
         labels=info.labels,
         discovery=info.discovery,
-        container=redacted(info.container),
-        health_check=redacted(info.health_check),
+        container=redact_secrets(info.container),
+        health_check=redact_secrets(info.health_check),
         kill_policy=info.kill_policy,
         user=info.command.user if info.command else None,
         limits=info.limits,

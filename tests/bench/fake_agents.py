@@ -39,8 +39,8 @@ FRAMEWORK = FrameworkInfo(
     capabilities=(FrameworkInfo.Capability(FrameworkInfo.Capability.Type.MULTI_ROLE),),
 )
 BACKOFF_SECONDS = 1.0
-TOTAL = Resources.parse("cpus:16;mem:65536;disk:100000;ports:[31000-32000]").messages()
-OF_A_TASK = Resources.parse("cpus:0.1;mem:32").allocated_to("*").messages()
+TOTAL = Resources.parse("cpus:16;mem:65536;disk:100000;ports:[31000-32000]").to_messages()
+OF_A_TASK = Resources.parse("cpus:0.1;mem:32").allocated_to("*").to_messages()
 
 _HEAD = (
     f"POST {agent_protocol.PATH} HTTP/1.1\r\nHost: master\r\nAccept: */*\r\nUser-Agent: swarm\r\n"

@@ -23,7 +23,7 @@ import msgspec
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.flags.master import MasterFlags
-from mesosctl.runtime.http.server import application, serve
+from mesosctl.runtime.http.server import create_application, serve
 from mesosctl.runtime.master import endpoints
 from mesosctl.runtime.protocol.basics import AgentID, ContainerID, FrameworkID, TaskID
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
@@ -42,7 +42,7 @@ def cluster(agents: int, tasks_each: int) -> Cluster:
     made = Cluster()
     made.subscribe()
     framework = msgspec.convert({**INFO, "id": {"value": FRAMEWORK}}, FrameworkInfo)
-    total = Resources.parse("cpus:16;mem:65536;disk:100000;ports:[31000-32000]").messages()
+    total = Resources.parse("cpus:16;mem:65536;disk:100000;ports:[31000-32000]").to_messages()
     for number in range(agents):
         info = AgentInfo(hostname=f"host{number}", resources=total, id=AgentID(f"{MASTER}-S{number}"))
         tasks = tuple(_task(f"{number}-{each}", info) for each in range(tasks_each))
@@ -54,7 +54,7 @@ def cluster(agents: int, tasks_each: int) -> Cluster:
 
 def _task(name: str, agent: AgentInfo) -> agent_protocol.RunningTask:
     assert agent.id
-    resources = Resources.parse("cpus:0.1;mem:32").allocated_to("*").messages()
+    resources = Resources.parse("cpus:0.1;mem:32").allocated_to("*").to_messages()
     network = NetworkInfo(ip_addresses=(NetworkInfo.IPAddress(ip_address="10.0.0.1"),))
     status = TaskStatus(
         task_id=TaskID(name),
@@ -86,7 +86,9 @@ async def measure(agents: int, tasks_each: int) -> dict[str, dict[str, float]]:
     """By what is asked: seconds on the wall and of the processor, without and with gzip, and megabytes."""
     server: Any = SimpleNamespace(master=cluster(agents, tasks_each).master)
     flags, _ = load(MasterFlags, ["--ip=127.0.0.1"], {})
-    runner = await serve(application("/master", endpoints.routes(server, flags.shown())), "127.0.0.1", 0)
+    runner = await serve(
+        create_application("/master", endpoints.build_routes(server, flags.format_values())), "127.0.0.1", 0
+    )
     host, port = runner.addresses[0][:2]
     results: dict[str, dict[str, float]] = {}
     async with aiohttp.ClientSession(f"http://{host}:{port}", auto_decompress=False) as session:

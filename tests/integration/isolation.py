@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.runtime.agent.containerizer.cgroups import host_hierarchies
+from mesosctl.runtime.agent.containerizer.cgroups import find_host_hierarchies
 from mesosctl.runtime.agent.containerizer.task_slice import slice_name
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.resources import Resource, Value
@@ -19,7 +19,7 @@ from tests.integration.fake_master import FakeMaster
 CGROUPS = "/sys/fs/cgroup"
 ROOT = f"mesosctl-test-{os.getpid()}"
 SLICE = slice_name(ROOT)
-HAS_CGROUPS = os.geteuid() == 0 and {"cpu", "memory", "pids"} <= host_hierarchies(CGROUPS).keys()
+HAS_CGROUPS = os.geteuid() == 0 and {"cpu", "memory", "pids"} <= find_host_hierarchies(CGROUPS).keys()
 needs_cgroups = pytest.mark.skipif(not HAS_CGROUPS, reason="no cgroups here")
 
 
@@ -48,4 +48,4 @@ def remove_groups() -> None:
 
 
 def _mounted() -> set[Path]:
-    return {hierarchy.path for hierarchy in host_hierarchies(CGROUPS).values()}
+    return {hierarchy.path for hierarchy in find_host_hierarchies(CGROUPS).values()}

@@ -9,7 +9,7 @@ from typing import Any
 
 from mesosctl.runtime.http.authentication import basic_header
 from mesosctl.runtime.protocol.basics import Credential
-from mesosctl.runtime.tls import client
+from mesosctl.runtime.tls import load_client_tls
 from tests.authority import Authority
 from tests.integration.programs import Programs
 
@@ -23,7 +23,7 @@ class Secure(Programs):
     def __init__(self, folder: Path) -> None:
         super().__init__(folder)
         self.variables = Authority(folder).variables()
-        found = client(self.variables)
+        found = load_client_tls(self.variables)
         assert found
         self.tls = found.context
         self.credentials = self._file(

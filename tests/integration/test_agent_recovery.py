@@ -24,7 +24,7 @@ from mesosctl.facts import assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.log_rotation import LOGGER
-from mesosctl.runtime.agent.recovery import sandboxed
+from mesosctl.runtime.agent.recovery import iter_sandboxed_processes
 from mesosctl.runtime.process.processes import kill_all
 from mesosctl.runtime.protocol.basics import ExecutorID, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo
@@ -203,7 +203,11 @@ def test_reset_ends_executors_that_wait_for_a_stopped_agent(site: Site) -> None:
     subprocess.run(["sh", "-c", f"{functions}\n{without_services}\nend_agent"], check=True)
 
     assert processes_of(f"{SLEEP}91") == []
-    assert [process for process, folder in sandboxed() if folder.startswith(work_dir) and not process.is_zombie] == []
+    assert [
+        process
+        for process, folder in iter_sandboxed_processes()
+        if folder.startswith(work_dir) and not process.is_zombie
+    ] == []
 
 
 def test_changed_flags(site: Site) -> None:
@@ -414,7 +418,7 @@ def test_two_agents_on_one_host(site: Site, tmp_path: Path) -> None:
 
 
 def test_volumes_stay(site: Site) -> None:
-    (disk,) = Resources.parse("disk:64").messages()
+    (disk,) = Resources.parse("disk:64").to_messages()
     reservation = Resource.ReservationInfo(type=Resource.ReservationInfo.Type.DYNAMIC, role="db")
     info = Resource.DiskInfo(
         persistence=Resource.DiskInfo.Persistence("v1"),

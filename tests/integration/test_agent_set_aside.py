@@ -8,7 +8,7 @@ import msgspec
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.checkpoint import META, RESOURCES
-from mesosctl.runtime.agent.journal import FileChange, apply
+from mesosctl.runtime.agent.journal import FileChange, apply_changes
 from mesosctl.runtime.protocol.resources import Resource
 from tests.integration.agent import AgentProcess, running_agent
 from tests.integration.fake_master import FakeMaster
@@ -53,5 +53,5 @@ def test_a_volume_that_cannot_be_created_fails_only_its_tasks(master: FakeMaster
 
 def test_a_journal_is_replayed_although_it_names_an_impossible_file(tmp_path: Path) -> None:
     names = ("%25" * 100, "%25" * 101, "nul\0")
-    apply(tmp_path, [FileChange(f"tasks/{name}/task.info", None, name) for name in names])
+    apply_changes(tmp_path, [FileChange(f"tasks/{name}/task.info", None, name) for name in names])
     assert {file.read_text() for file in tmp_path.glob("tasks/*/task.info")} == set(names)

@@ -19,7 +19,7 @@ from mesosctl.runtime.agent.master_link import MasterLink
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.coordination import detection
 from mesosctl.runtime.coordination.address import parse_zookeeper
-from mesosctl.runtime.coordination.detection import detect, endpoint
+from mesosctl.runtime.coordination.detection import detect, format_endpoint
 from mesosctl.runtime.coordination.election import Election
 from mesosctl.runtime.coordination.session import ZooKeeperSession
 from mesosctl.runtime.protocol.basics import Address, AgentID
@@ -247,14 +247,14 @@ def test_a_candidate_that_withdraws_leaves_no_process(zookeeper: ZooKeeper, path
 class AgentWithNothing:
     """What an agent's connection works for."""
 
-    def registration(self) -> agent_protocol.Register:
+    def make_registration(self) -> agent_protocol.Register:
         return agent_protocol.Register(AgentInfo(hostname="localhost", id=AGENT_ID), "1.11.0")
 
-    def registered(self, agent_id: AgentID, master: MasterInfo) -> None: ...
+    def on_registered(self, agent_id: AgentID, master: MasterInfo) -> None: ...
 
-    def disconnected(self) -> None: ...
+    def on_disconnected(self) -> None: ...
 
-    def from_master(self, message: agent_protocol.ToAgent) -> None: ...
+    def handle_master_message(self, message: agent_protocol.ToAgent) -> None: ...
 
 
 def leading(master: FakeMaster) -> bytes:
@@ -308,7 +308,7 @@ def test_an_address_is_a_master_for_good() -> None:
         async with detected("localhost:5052") as leader:
             found = await leader()
             assert found is not None
-            assert (endpoint(found), found.hostname, found.pid) == (
+            assert (format_endpoint(found), found.hostname, found.pid) == (
                 "127.0.0.1:5052",
                 "localhost",
                 "master@127.0.0.1:5052",

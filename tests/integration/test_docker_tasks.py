@@ -16,7 +16,7 @@ import pytest
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.host import agent_key
-from mesosctl.runtime.container_rights import never_root
+from mesosctl.runtime.container_rights import make_never_root_parameters
 from mesosctl.runtime.protocol.basics import DurationInfo, ExecutorID, Parameter, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Environment, KillPolicy, NetworkInfo
 from mesosctl.runtime.protocol.resources import Image, Resource, Value, Volume
@@ -133,7 +133,7 @@ def test_a_container_runs_as_the_user_that_its_task_names(master: FakeMaster, ag
 
 @pytest.mark.parametrize(
     ("user", "parameters", "ids"),
-    [("41001:41002", (), "41001 41002"), ("nobody", never_root("41003:41004"), "41003 41004")],
+    [("41001:41002", (), "41001 41002"), ("nobody", make_never_root_parameters("41003:41004"), "41003 41004")],
 )
 def test_a_container_runs_under_ids_that_the_host_does_not_know(
     master: FakeMaster, agent: AgentProcess, user: str, parameters: Any, ids: str

@@ -16,14 +16,14 @@ import os
 vars(os).pop("pidfd_open", None)
 
 from mesosctl.runtime.executor.task_life import TaskLife
-original = TaskLife.started
+original = TaskLife.on_started
 
 def started(self, *arguments):
     if "defect" in self.info.task_id.value:
         raise ZeroDivisionError("on purpose")
     original(self, *arguments)
 
-TaskLife.started = started
+TaskLife.on_started = started
 """
 
 

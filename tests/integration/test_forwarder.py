@@ -17,7 +17,7 @@ from tests.lookups.servers import NXDOMAIN, REFUSED, SERVFAIL, A, Behaviour, ser
 from tests.waiting import eventually_async
 
 ADDRESSES = ("127.0.0.11", "127.0.0.12", "127.0.0.13")
-QUERY = messages.address_query("db.corp.example")
+QUERY = messages.make_address_query("db.corp.example")
 GOOD, SILENT = Behaviour(), Behaviour(is_silent=True)
 
 
@@ -31,7 +31,7 @@ def start():
 
 
 async def code_from(servers, transport=DnsTransport.UDP):
-    return messages.header_of(await resolve(QUERY, transport, servers)).code
+    return messages.parse_header(await resolve(QUERY, transport, servers)).code
 
 
 @pytest.mark.parametrize("transport", DnsTransport)
@@ -97,7 +97,7 @@ async def forwarding():
             client.bind((source, 0))
             for packet in packets:
                 client.sendto(packet, ("127.0.53.1", 53))
-            return messages.header_of(await asyncio.wait_for(loop.sock_recv(client, 512), 60)).code
+            return messages.parse_header(await asyncio.wait_for(loop.sock_recv(client, 512), 60)).code
 
     try:
         yield ask
@@ -108,25 +108,27 @@ async def forwarding():
 def test_strangers_are_refused_and_malformed_packets_go_nowhere(start):
     authority, other = start(Behaviour(NXDOMAIN), GOOD)
     malformed = [QUERY.message[:length] for length in range(1, len(QUERY.message))]
-    malformed += [QUERY.error(ResponseCode.NOERROR), QUERY.message[:12] + b"\xc0\x0c\0\1\0\1"]
+    malformed += [QUERY.make_error_response(ResponseCode.NOERROR), QUERY.message[:12] + b"\xc0\x0c\0\1\0\1"]
 
     async def scenario():
         async with forwarding() as ask:
             assert await ask("127.0.0.3", QUERY.message) == REFUSED
-            assert await ask("127.0.0.2", *malformed, messages.address_query("a.OWN.example").message) == NXDOMAIN
-            assert await ask("127.0.0.2", messages.address_query("a.grown.example").message) == 0
+            assert await ask("127.0.0.2", *malformed, messages.make_address_query("a.OWN.example").message) == NXDOMAIN
+            assert await ask("127.0.0.2", messages.make_address_query("a.grown.example").message) == 0
 
     asyncio.run(scenario())
     assert (authority.asked, other.asked) == ({("a.own.example", A): 1}, {("a.grown.example", A): 1})
 
 
 def test_queries_for_a_silent_server_are_bounded_and_do_not_crowd_out_our_names(start, monkeypatch):
-    monkeypatch.setattr(forwarder, "MOST_QUERIES", 5)
+    monkeypatch.setattr(forwarder, "MAX_QUERIES", 5)
     _, other = start(GOOD, SILENT)
 
     async def scenario():
         async with forwarding() as ask:
-            assert await ask("127.0.0.2", *[QUERY.message] * 20, messages.address_query("a.own.example").message) == 0
+            assert (
+                await ask("127.0.0.2", *[QUERY.message] * 20, messages.make_address_query("a.own.example").message) == 0
+            )
             await eventually_async(lambda: other.asked.total() >= 5)
 
     asyncio.run(asyncio.wait_for(scenario(), 120))

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import msgspec
 
-from mesosctl.runtime.framework.example import Job, _task
+from mesosctl.runtime.framework.example import Job, _make_task
 from mesosctl.runtime.framework.scheduler import Scheduler
 from mesosctl.runtime.protocol.basics import ExecutorID, TaskID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
@@ -71,7 +71,7 @@ def test_a_scheduler_outlives_its_master(programs: Programs) -> None:
                             await scheduler.reconcile([(job.task_id, job.agent_id)])
                     case Event.Offers(offers=(offer, *_)) if job.agent_id is None:
                         job.agent_id = offer.agent_id
-                        await scheduler.accept([offer], [_task(job, offer.agent_id)])
+                        await scheduler.accept([offer], [_make_task(job, offer.agent_id)])
                     case Event.Update(status=status):
                         await scheduler.acknowledge(status)
                         states.append(status.state)
@@ -95,7 +95,7 @@ def test_an_executor_of_ones_own(programs: Programs) -> None:
     command = CommandInfo(value=f"exec {sys.executable} {OWN_EXECUTOR}")
 
     def sleep(task_id: str, seconds: str, offer: Offer) -> TaskInfo:
-        task = _task(Job("", 1), offer.agent_id)
+        task = _make_task(Job("", 1), offer.agent_id)
         executor = ExecutorInfo(executor_id=ExecutorID("own"), command=command, resources=task.resources)
         return msgspec.structs.replace(
             task, task_id=TaskID(task_id), command=None, executor=executor, data=seconds.encode()

@@ -288,10 +288,10 @@ def test_a_load_returns_only_when_the_new_worker_serves_and_fails_if_none_does(t
             for port in (free_port(), free_port(), free_port()):
                 await haproxy.load(configuration(port))
                 socket.create_connection(("127.0.0.1", port), 60).close()
-                await haproxy.tell(["set server app/s0 state maint"])
+                await haproxy.run_commands(["set server app/s0 state maint"])
             with socket.create_server(("127.0.0.1", 0)) as taken, pytest.raises(HaproxyError, match="in the log"):
                 await haproxy.load(configuration(taken.getsockname()[1]))
-            await haproxy.tell(["set server app/s0 state maint"])
+            await haproxy.run_commands(["set server app/s0 state maint"])
             await haproxy.load(configuration(free_port()))
         finally:
             await haproxy.stop()

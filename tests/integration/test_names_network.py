@@ -184,7 +184,7 @@ def test_a_healthy_task_to_which_haproxy_cannot_connect_is_found(tmp_path):
         balancer = VipBalancer(settings)
         await balancer.serve([("127.0.54.1", route)])
         try:
-            while not (tasks := await balancer.unreachable_tasks()):
+            while not (tasks := await balancer.find_unreachable_tasks()):
                 await asyncio.sleep(0.1)
             return tasks
         finally:

@@ -19,15 +19,15 @@ import pytest
 
 from mesosctl.runtime.agent.containerizer.base import Isolator
 from mesosctl.runtime.agent.containerizer.cgroup_isolators import PidsIsolator
-from mesosctl.runtime.agent.containerizer.cgroups import ContainerGroups, host_hierarchies
+from mesosctl.runtime.agent.containerizer.cgroups import ContainerGroups, find_host_hierarchies
 from mesosctl.runtime.agent.fetching import Destination
 from mesosctl.runtime.agent.nested import NestedContainers, Surroundings, base_environment
 from mesosctl.runtime.agent.nested.groups import NestedGroups
 from mesosctl.runtime.agent.operator.api import AgentOperatorApi
 from mesosctl.runtime.agent.operator.context import AgentContext
 from mesosctl.runtime.agent.records import LaunchError
-from mesosctl.runtime.http.server import application, serve
-from mesosctl.runtime.process.processes import processes
+from mesosctl.runtime.http.server import create_application, serve
+from mesosctl.runtime.process.processes import read_processes
 from mesosctl.runtime.protocol.agent import Call, Response
 from mesosctl.runtime.protocol.basics import ContainerID
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
@@ -156,7 +156,7 @@ def run(tmp_path: Path) -> Callable[[Callable[[Site], Awaitable[None]]], None]:
         nothing: Any = None
         agent: Any = SimpleNamespace(registry=SimpleNamespace(find_container=lambda container_id: None))
         context = AgentContext(agent, site.flags, dict, nothing, nothing, nothing, site.nested, nothing)
-        runner = await serve(application("/slave(1)", AgentOperatorApi(context).routes()), "127.0.0.1", 0)
+        runner = await serve(create_application("/slave(1)", AgentOperatorApi(context).routes()), "127.0.0.1", 0)
         try:
             site.url = f"http://127.0.0.1:{runner.addresses[0][1]}/api/v1"
             async with aiohttp.ClientSession() as site.session:
@@ -260,7 +260,7 @@ def test_all_that_a_container_started_ends_with_it(run: Any) -> None:
         await site.launch("sleep 1000 & echo $! >pid")
         assert await site.wait() == 0
         pid = int(site.sandbox.joinpath("containers/c/pid").read_text())
-        await eventually_async(lambda: not any(each.pid == pid and not each.is_zombie for each in processes()))
+        await eventually_async(lambda: not any(each.pid == pid and not each.is_zombie for each in read_processes()))
 
     run(test)
 
@@ -386,7 +386,7 @@ def test_it_is_where_its_parent_is(run: Any) -> None:
 
 
 def test_it_is_in_the_control_groups_of_its_parent(run: Any) -> None:
-    mounted = host_hierarchies("/")
+    mounted = find_host_hierarchies("/")
     if "pids" not in mounted:
         pytest.fail("this host has no controller for pids")
     root = f"mesosctl-nested-{os.getpid()}"

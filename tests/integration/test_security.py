@@ -29,7 +29,7 @@ from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource, Value
 from mesosctl.runtime.protocol.scheduler import Event
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskGroupInfo, TaskInfo, TaskState
-from mesosctl.runtime.tls import client, executor_variables, tls
+from mesosctl.runtime.tls import executor_variables, load_client_tls, load_server_tls
 from mesosctl.tasks.mesos import service as mesos_service
 from tests.authority import Authority
 from tests.integration.browser import chromium
@@ -305,7 +305,7 @@ def test_an_agent_without_credential_or_trust_is_not_admitted(programs: Secure, 
 def test_tls_errors_are_explained(tmp_path: Path, variables: dict[str, str], problem: str) -> None:
     given = {**Secure(tmp_path).variables, **{f"LIBPROCESS_SSL_{name}": value for name, value in variables.items()}}
     with pytest.raises(ValueError, match=problem):
-        tls(given)
+        load_server_tls(given)
 
 
 def test_clients_without_a_certificate_where_one_is_required(tmp_path: Path) -> None:
@@ -318,7 +318,7 @@ def test_clients_without_a_certificate_where_one_is_required(tmp_path: Path) -> 
     assert executor_variables(strict)["LIBPROCESS_SSL_KEY_FILE"] == variables["LIBPROCESS_SSL_KEY_FILE"]
 
     async def scenario() -> tuple[bool, bool]:
-        secure, nameless, named = tls(strict), client(found), client(strict)
+        secure, nameless, named = load_server_tls(strict), load_client_tls(found), load_client_tls(strict)
         assert secure
         assert nameless
         assert named

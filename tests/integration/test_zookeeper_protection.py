@@ -12,7 +12,7 @@ import pytest
 
 from mesosctl.runtime.coordination import protection
 from mesosctl.runtime.coordination.address import parse_zookeeper
-from mesosctl.runtime.coordination.detection import leader_at
+from mesosctl.runtime.coordination.detection import read_leader
 from mesosctl.runtime.coordination.election import Election
 from mesosctl.runtime.coordination.registry_zookeeper import ZooKeeperStorage
 from mesosctl.runtime.coordination.session import NoAuthError, ZooKeeperSession
@@ -99,7 +99,7 @@ def test_the_leader_protects_what_was_open(
             await eventually_async(lambda: "Only clients with the credentials" in caplog.text)
             await last.apply({"agents/newer": b"z"})
             assert await writable(stranger, f"/{path}") == []
-            leader = await leader_at(stranger, f"/{election}", watch=False)
+            leader = await read_leader(stranger, f"/{election}", watch=False)
             assert leader
             assert leader.id == "secured"
             if is_marathon:

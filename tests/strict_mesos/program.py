@@ -46,7 +46,7 @@ def keep_registry_out_of_zookeeper():
     from mesosctl.runtime.coordination.registry import FileStorage
     from mesosctl.runtime.master import program
 
-    program.storage = lambda flags, election: FileStorage(f"{flags.work_dir}/replicated_log")
+    program.create_storage = lambda flags, election: FileStorage(f"{flags.work_dir}/replicated_log")
 
 
 def disguise_checkpoint():

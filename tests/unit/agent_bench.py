@@ -10,7 +10,7 @@ from mesosctl.runtime.agent.checkpoint import Store
 from mesosctl.runtime.agent.core import Agent, Settings
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, FrameworkRecord, UnusableVolume
 from mesosctl.runtime.agent.recovery import RecoveredState
-from mesosctl.runtime.agent.statistics import usages_of_processes
+from mesosctl.runtime.agent.statistics import read_process_usage
 from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.protocol.basics import AgentID, ExecutorID, FrameworkID, TaskID
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo, MasterInfo
@@ -50,7 +50,7 @@ CUSTOM = ExecutorInfo(executor_id=ExecutorID("custom"), command=CommandInfo(valu
 
 
 class Bench:
-    """What the agent does is collected: `to_master`, `to_executor`, `launched`, `destroyed`."""
+    """What the agent does is collected: `send_to_master`, `send_to_executor`, `launched`, `destroyed`."""
 
     def __init__(
         self,
@@ -93,24 +93,24 @@ class Bench:
         if found:
             self.agent.recover(found)
         else:
-            self.agent.registered(AGENT_ID, MASTER)
+            self.agent.on_registered(AGENT_ID, MASTER)
 
     # AgentEffects
 
-    def to_master(self, message: agent_protocol.FromAgent) -> None:
+    def send_to_master(self, message: agent_protocol.FromAgent) -> None:
         self.sent.append(message)
 
-    def to_executor(self, container_id: str, event: Event) -> None:
+    def send_to_executor(self, container_id: str, event: Event) -> None:
         self.events.append((container_id, event))
 
     def launch(self, framework: FrameworkInfo, executor: ExecutorRecord) -> None:
         self.launched.append(executor)
         self.agent.container_launched(executor.container_id, 4711)
 
-    def hold(self, executor: ExecutorRecord) -> None:
-        self.updated.append((executor.id, Resources.of(executor.resources()).scalar("mem")))
+    def update_limits(self, executor: ExecutorRecord) -> None:
+        self.updated.append((executor.id, Resources.from_messages(executor.resources()).scalar("mem")))
 
-    def limitation(self, executor: ExecutorRecord) -> Ending | None:
+    def find_exceeded_limit(self, executor: ExecutorRecord) -> Ending | None:
         return self.exceeded
 
     def destroy(self, executor: ExecutorRecord) -> None:
@@ -128,23 +128,23 @@ class Bench:
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         self.kept = now
 
-    def show_volumes(self, executor: ExecutorRecord) -> None:
+    def link_task_volumes(self, executor: ExecutorRecord) -> None:
         pass
 
-    def sandbox(self, agent_id: AgentID, framework_id: str, executor_id: str, container_id: str) -> str:
+    def get_sandbox_path(self, agent_id: AgentID, framework_id: str, executor_id: str, container_id: str) -> str:
         return f"/w/{agent_id.value}/{framework_id}/{executor_id}/{container_id}"
 
     # What tests do
 
     def run(self, *tasks: TaskInfo, executor: ExecutorInfo | None = None, group: bool = False) -> None:
-        self.agent.from_master(agent_protocol.RunTasks(self.framework, tasks, executor, group))
+        self.agent.handle_master_message(agent_protocol.RunTasks(self.framework, tasks, executor, group))
 
     def kill(self, name: str) -> None:
-        self.agent.from_master(agent_protocol.KillTask(FRAMEWORK_ID, TaskID(name)))
+        self.agent.handle_master_message(agent_protocol.KillTask(FRAMEWORK_ID, TaskID(name)))
 
     def subscribe(self, index: int = -1, call: Call.Subscribe | None = None) -> None:
         framework, executor = self.records(index)
-        self.agent.subscribed(framework, executor, call or Call.Subscribe())
+        self.agent.on_executor_subscribed(framework, executor, call or Call.Subscribe())
 
     def update(self, name: str, state: TaskState, index: int = -1) -> TaskStatus:
         status = TaskStatus(
@@ -153,7 +153,7 @@ class Bench:
             uuid=uuid.uuid4().bytes,
             source=TaskStatus.Source.SOURCE_EXECUTOR,
         )
-        self.agent.update(*self.records(index), status)
+        self.agent.handle_status_update(*self.records(index), status)
         return status
 
     def exit(self, index: int = -1, status: int = 0) -> None:
@@ -172,7 +172,7 @@ class Bench:
             for update in updates:
                 seen.append(update.status)
                 assert update.status.uuid is not None
-                self.agent.from_master(
+                self.agent.handle_master_message(
                     agent_protocol.Acknowledge(FRAMEWORK_ID, update.status.task_id, update.status.uuid)
                 )
         return seen
@@ -183,6 +183,6 @@ class Bench:
 
 async def usage(executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
     """What the processes of executors use."""
-    found = usages_of_processes(executor.pid for executor in executors if executor.pid is not None)
+    found = read_process_usage(executor.pid for executor in executors if executor.pid is not None)
     unknown = ResourceStatistics(timestamp=0.0)
     return {executor.container_id: found.get(executor.pid or 0, unknown) for executor in executors}

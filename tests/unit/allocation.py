@@ -67,7 +67,7 @@ class Small:
         """Who gets what: framework, role, agent, resources (as text, without the allocation)."""
         new = self.allocator.allocate()
         self.given += new
-        return sorted((a.framework_id, a.role, a.agent_id, str(a.resources.unallocated())) for a in new)
+        return sorted((a.framework_id, a.role, a.agent_id, str(a.resources.to_unallocated())) for a in new)
 
     def who(self) -> dict[str, str]:
         """Of a cycle: agent to framework."""

@@ -18,7 +18,7 @@ from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.proxy import Proxy
-from mesosctl.runtime.marathon.api.server import application
+from mesosctl.runtime.marathon.api.server import create_application
 from mesosctl.runtime.marathon.core.effects import ProbeResult, StateChange
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.effects import Effects
@@ -87,7 +87,7 @@ class Api:
                 self.status(task_id, TaskState.TASK_KILLED)
             for host in hosts:
                 self._offers += 1
-                self.context.marathon.offers([offer(host, f"o{self._offers}")])
+                self.context.marathon.handle_offers([offer(host, f"o{self._offers}")])
             await self.context.writer.flush()
             launched = self.effects.tasks()[self._launched :]
             self._launched += len(launched)
@@ -95,7 +95,7 @@ class Api:
                 self.status(task.task_id.value)
             probes, self.effects.probes = self.effects.probes, []
             for probe in probes:
-                self.context.marathon.probed(probe, ProbeResult(connected=True, status=200))
+                self.context.marathon.handle_probe_result(probe, ProbeResult(connected=True, status=200))
             # On a busy machine a turn seems long, and the reconciler would rest for longer than this loop waits.
             queue = self.context.marathon._queue
             was_behind = bool(queue._apps)
@@ -104,10 +104,10 @@ class Api:
             idle = 0 if killed or launched or probes or was_behind else idle + 1
 
     def status(self, task_id: str, state: TaskState = TaskState.TASK_RUNNING, **more: Any) -> None:
-        instance = self.context.marathon.instance_of(task_id)
+        instance = self.context.marathon.find_instance(task_id)
         agent = AgentID(instance.agent.id if instance and instance.agent else "unknown")
         status = TaskStatus(task_id=TaskID(task_id), state=state, agent_id=agent, uuid=UUID(b"u").value, **more)
-        self.context.marathon.status(status)
+        self.context.marathon.handle_status(status)
 
 
 @asynccontextmanager
@@ -128,11 +128,11 @@ async def serving(
         role, principal = loaded.mesos_role or "*", loaded.mesos_authentication_principal
         core = Marathon(Options(limits=loaded.limits, role=role, principal=principal), LoopClock(), effects)
         core.start(writer.archive.snapshot())
-        core.connected()
+        core.on_connected()
         if leads:
             context.core, leadership.ready = core, True
         proxy = await stack.enter_async_context(Proxy(leadership, "http", 1.0, 1.0, None))
-        server = TestServer(application(context, proxy))
+        server = TestServer(create_application(context, proxy))
         await server.start_server(auto_decompress=False)
         stack.push_async_callback(server.close)
         session = await stack.enter_async_context(aiohttp.ClientSession())

@@ -102,7 +102,7 @@ class World:
         self.effects = effects or FakeEffects()
         self.marathon = Marathon(options or Options(), self.clock, self.effects, Random(seed), secrets)
         self.marathon.start(snapshot or Snapshot(Group(version="2020-01-01T00:00:00.000Z")))
-        self.marathon.connected()
+        self.marathon.on_connected()
         self._offers = 0
 
     # The API.
@@ -134,17 +134,17 @@ class World:
         """One offer. Gives the tasks launched on it."""
         before = len(self.effects.tasks())
         self._offers += 1
-        self.marathon.offers([offer(host, f"o{self._offers}", **more)])
+        self.marathon.handle_offers([offer(host, f"o{self._offers}", **more)])
         self.clock.advance(0)
         return self.effects.tasks()[before:]
 
     def status(self, task_id: str, state: TaskState = TaskState.TASK_RUNNING, **more: Any) -> TaskStatus:
-        instance = self.marathon.instance_of(task_id)
+        instance = self.marathon.find_instance(task_id)
         agent = instance.agent.id if instance and instance.agent else "unknown"
         status = TaskStatus(
             task_id=TaskID(task_id), state=state, agent_id=AgentID(agent), uuid=UUID(b"u").value, **more
         )
-        self.marathon.status(status)
+        self.marathon.handle_status(status)
         self.clock.advance(0)
         return status
 
@@ -166,7 +166,7 @@ class World:
         mine = [probe for probe in self.effects.probes if probe.task_id.startswith(app)]
         self.effects.probes = [probe for probe in self.effects.probes if probe not in mine]
         for probe in mine:
-            self.marathon.probed(probe, ProbeResult(connected, status))
+            self.marathon.handle_probe_result(probe, ProbeResult(connected, status))
         self.clock.advance(0)
         return len(mine)
 
@@ -185,7 +185,7 @@ def offer(
         framework_id=FrameworkID("marathon"),
         agent_id=AgentID(f"agent-{host}"),
         hostname=host,
-        resources=Resources.parse(resources).messages(Form.SIMPLE),
+        resources=Resources.parse(resources).to_messages(Form.SIMPLE),
         attributes=tuple(
             Attribute(name=name, type=Value.Type.TEXT, text=Value.Text(value))
             for name, value in (attributes or {}).items()

@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.coordination.registry import Changes, update
+from mesosctl.runtime.coordination.registry import Changes, apply_changes
 from mesosctl.runtime.master.actions import Abort, Action, CloseAgent, CloseScheduler, Persist, ToAgent, ToScheduler
 from mesosctl.runtime.master.core import Master, check_call
 from mesosctl.runtime.master.options import MasterOptions
@@ -78,8 +78,8 @@ class Cluster:
 
     def write(self) -> None:
         """The changes of the registry are durable."""
-        update(self.registry, self._unwritten)
-        self.master.persisted()
+        apply_changes(self.registry, self._unwritten)
+        self.master.on_persisted()
 
     # Schedulers.
 
@@ -102,7 +102,7 @@ class Cluster:
     def raw(self, stream: str | None, body: dict[str, Any]) -> int:
         call = msgspec.convert(body, Call)
         check_call(call)
-        return self.master.call(self.master.framework_for(call, stream), call)
+        return self.master.handle_call(self.master.find_framework_for_call(call, stream), call)
 
     def take(self, stream: str, kind: str | None = None) -> list[Event]:
         """The events since the last time, or those of them of one type."""
@@ -145,7 +145,7 @@ class Cluster:
         info = AgentInfo(
             hostname="localhost",
             port=port,
-            resources=Resources.parse(resources).messages(),
+            resources=Resources.parse(resources).to_messages(),
             id=AgentID(agent_id) if agent_id else None,
         )
         message = agent_protocol.Register(info, "1.11.0", tasks, (), frameworks, order=order)
@@ -168,7 +168,7 @@ class Cluster:
         return uuid
 
     def send(self, stream: str, message: agent_protocol.FromAgent) -> None:
-        self.master.agent_message(stream, message)
+        self.master.handle_agent_message(stream, message)
 
     def messages(self, kind: type[agent_protocol.Message], stream: str = "a1") -> list[Any]:
         """All messages of one kind to an agent so far."""

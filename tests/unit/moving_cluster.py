@@ -144,17 +144,17 @@ class MovingCluster:
         return self.is_healthy
 
     def _start(self, task_id, resources):
-        if self.site.marathon.instance_of(task_id).agent.host in self.unlaunchable:
+        if self.site.marathon.find_instance(task_id).agent.host in self.unlaunchable:
             reason = TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED
             self.site.status(task_id, TaskState.TASK_FAILED, reason=reason, message="Failed to pull image")
             return
-        instance = self.site.marathon.instance_of(task_id).id
+        instance = self.site.marathon.find_instance(task_id).id
         assert all(task.instance != instance for task in self.tasks.values()), "two copies run together"
         volumes = [part.disk.persistence.id for part in resources if part.disk and part.disk.persistence]
         assert volumes
         for volume in volumes:
             assert self.rows[volume] == list(range(self.written[instance])), "a task has started on outdated data"
-        if self.site.marathon.instance_of(task_id).agent.host in self.crashing:
+        if self.site.marathon.find_instance(task_id).agent.host in self.crashing:
             self.site.status(task_id)
             self.site.status(task_id, TaskState.TASK_FAILED, message="Command exited with status 127")
             return
@@ -266,8 +266,10 @@ class MovingCluster:
         self.master = Mock(agents=lambda: list(self.agents.values()))
         self.master.agent = self.master.find = lambda host: Agent("S1", host.name, "", True, "DRAINED")
         clock = SimpleNamespace(monotonic=lambda: self.site.clock.now(), sleep=self.sleep)
-        monkeypatch.setattr(routes, "body", body)
-        monkeypatch.setattr(routes, "answer", lambda request, value: msgspec.json.decode(msgspec.json.encode(value)))
+        monkeypatch.setattr(routes, "read_json_body", body)
+        monkeypatch.setattr(
+            routes, "make_json_response", lambda request, value: msgspec.json.decode(msgspec.json.encode(value))
+        )
         monkeypatch.setattr(client, "time", clock)
         monkeypatch.setattr(polling, "time", clock)
         monkeypatch.setattr(volume_moves, "await_volume", self._await_volume)

@@ -14,7 +14,7 @@ from typing import Any
 import aiohttp
 from aiohttp import web
 
-from mesosctl.runtime.http.server import application, serve
+from mesosctl.runtime.http.server import create_application, serve
 from mesosctl.runtime.protocol import agent, master
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 
@@ -63,7 +63,7 @@ async def ask(
     after_each: Callable[[], None] = lambda: None,
 ) -> dict[str, Answer]:
     """The answers by the id of what was asked. `replaced`: what stands for the recorded texts here, both ways."""
-    runner = await serve(application(prefix, routes), "127.0.0.1", 0)
+    runner = await serve(create_application(prefix, routes), "127.0.0.1", 0)
     answers = {}
     try:
         host, port = runner.addresses[0][:2]

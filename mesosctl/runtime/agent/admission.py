@@ -16,20 +16,20 @@ from mesosctl.runtime.authorization import Acls, Permit, users_of_task
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState, TaskStatus
-from mesosctl.runtime.task_fields import place_of, refused_field
+from mesosctl.runtime.task_fields import describe_unsupported_field, place_of
 
 
-def unsupported(executor: ExecutorInfo) -> str | None:
+def explain_unsupported_executor(executor: ExecutorInfo) -> str | None:
     """Return why this agent cannot run an executor, or None if it can.
 
     The agent checks this itself, because a master of an earlier release checks less.
     """
     if not is_file_name(executor.executor_id.value):
         return f"'{executor.executor_id.value}' cannot be used as a directory name"
-    return refused_field(executor.container, place_of(executor.container), "container")
+    return describe_unsupported_field(executor.container, place_of(executor.container), "container")
 
 
-def missing_volume(
+def reject_if_volume_unusable(
     resources: Iterable[Resource], set_aside: Iterable[UnusableVolume]
 ) -> tuple[TaskState, Ending] | None:
     """Return a rejection if the resources include one of the unusable persistent volumes in `set_aside`, or None."""
@@ -41,7 +41,7 @@ def missing_volume(
     return None
 
 
-def unauthorized(
+def reject_if_unauthorized(
     framework: FrameworkInfo, tasks: tuple[TaskInfo, ...], acls: Acls | None, *, group: bool
 ) -> tuple[TaskState, Ending] | None:
     """Return a rejection if the access control lists forbid the framework to run a task as its user, or None.
@@ -58,7 +58,7 @@ def unauthorized(
     return TaskState.TASK_ERROR, Ending(reason, f"Not authorized to launch as user '{forbidden}'")
 
 
-def refusal(
+def reject_if_executor_unavailable(
     framework: FrameworkRecord,
     executor: ExecutorRecord | None,
     info: ExecutorInfo,
@@ -72,7 +72,7 @@ def refusal(
     `expected` means that the master believes the executor to be running. A new one must not be started then, because
     the master has not accounted for its resources.
     """
-    if problem := unsupported(info):
+    if problem := explain_unsupported_executor(info):
         return TaskState.TASK_FAILED, Ending(TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED, problem)
 
     if framework.terminating:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from mesosctl.runtime.process.exits import exit_of
+from mesosctl.runtime.process.exits import watch_exit
 from mesosctl.runtime.process.processes import kill_all, kill_tree, start_time
 
 UNKNOWN_STATUS = -1
@@ -22,9 +22,9 @@ class AdoptedProcesses:
     """Tracks the first process of each adopted container, and calls `on_exit` once the container has stopped."""
 
     def __init__(self, on_exit: Exited) -> None:
-        self._exited = on_exit
+        self._on_exit = on_exit
         self._pids: dict[str, int] = {}
-        self._over: dict[str, tuple[int, int | None]] = {}
+        self._just_exited: dict[str, tuple[int, int | None]] = {}
         """The pid and start time of each process that has exited and awaits `_clean_up`, by container id."""
 
     def adopt(self, container_id: str, pid: int, started: int | None) -> None:
@@ -34,14 +34,14 @@ class AdoptedProcesses:
         distinguishes it from a later process with the same pid.
         """
         # Begin to watch before comparing the start time, so that both concern the same process.
-        exited = exit_of(pid)
+        exited = watch_exit(pid)
         if started is None or start_time(pid) != started:
             exited.cancel()
-            self._exited(container_id, UNKNOWN_STATUS)
+            self._on_exit(container_id, UNKNOWN_STATUS)
             return
 
         self._pids[container_id] = pid
-        exited.add_done_callback(lambda _: self._ended(container_id, pid, started))
+        exited.add_done_callback(lambda _: self._handle_exit(container_id, pid, started))
 
     def destroy(self, container_id: str) -> None:
         """Kill all processes of a container. Does nothing if it has ended."""
@@ -49,16 +49,16 @@ class AdoptedProcesses:
         if pid is not None:
             kill_tree(pid)
 
-    def _ended(self, container_id: str, pid: int, started: int | None) -> None:
-        if not self._over:
+    def _handle_exit(self, container_id: str, pid: int, started: int | None) -> None:
+        if not self._just_exited:
             asyncio.get_running_loop().call_soon(self._clean_up)  # one clean-up for all that end together
-        self._over[container_id] = pid, started
+        self._just_exited[container_id] = pid, started
 
     def _clean_up(self) -> None:
         """Kill what is left in the sessions of the processes that have just exited, and then report their exits."""
-        just_exited, self._over = self._over, {}
+        just_exited, self._just_exited = self._just_exited, {}
         # Skip a pid that another process has by now. Linux reuses it only once its session has no processes left.
         kill_all(*(pid for pid, started in just_exited.values() if start_time(pid) in (None, started)))
         for container_id in just_exited:
             del self._pids[container_id]
-            self._exited(container_id, UNKNOWN_STATUS)
+            self._on_exit(container_id, UNKNOWN_STATUS)

@@ -15,38 +15,44 @@ from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.nested.containers import root_of
 from mesosctl.runtime.agent.records import ExecutorRecord, FrameworkRecord, TaskRecord, app_of
 from mesosctl.runtime.authorization import Acls, Permit
-from mesosctl.runtime.container_info import in_docker
+from mesosctl.runtime.container_info import runs_in_docker
 from mesosctl.runtime.http.authentication import Principal
 from mesosctl.runtime.process.user import is_root
 from mesosctl.runtime.protocol.basics import ContainerID
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.errors import Refusal
 
-_ACTIONS = ("view_frameworks", "view_tasks", "view_executors")
+_VIEW_ACTIONS = ("view_frameworks", "view_tasks", "view_executors")
 
 
-def authorized_view(agent: Agent, permit: Permit) -> Agent:
+def make_authorized_view(agent: Agent, permit: Permit) -> Agent:
     """Return a copy of the agent with only the records that the caller may see.
 
     If the ACLs hide nothing, return the agent itself. Read the result at once, because it shares its records with the
     live agent, which may change them.
     """
-    if permit.acls is None or (permit.acls.permissive and not any(action in permit.acls.rules for action in _ACTIONS)):
+    if permit.acls is None or (
+        permit.acls.permissive and not any(action in permit.acls.rules for action in _VIEW_ACTIONS)
+    ):
         return agent
 
     shown = copy(agent)
     shown.registry = copy(agent.registry)
-    frameworks = (_visible(framework, permit) for framework in _seen(agent.registry.frameworks.values(), permit))
+    frameworks = (
+        _copy_visible_executors(framework, permit)
+        for framework in _filter_frameworks(agent.registry.frameworks.values(), permit)
+    )
     shown.registry.frameworks = {framework.id: framework for framework in frameworks}
 
     completed = (
-        _visible(framework, permit) for framework in _seen(agent.registry.completed_frameworks.values(), permit)
+        _copy_visible_executors(framework, permit)
+        for framework in _filter_frameworks(agent.registry.completed_frameworks.values(), permit)
     )
     shown.registry.completed_frameworks = {framework.id: framework for framework in completed}
     return shown
 
 
-def sees_container(agent: Agent, permit: Permit, executor: ExecutorRecord) -> bool:
+def may_view_container(agent: Agent, permit: Permit, executor: ExecutorRecord) -> bool:
     owners = agent.registry.find_container(executor.container_id)
     return owners is not None and permit.allows("view_containers", user_of(*owners))
 
@@ -64,18 +70,18 @@ def check_entry(agent: Agent, permit: Permit, container_id: ContainerID, user: s
     is the user that the nested container runs as.
     """
     owners = agent.registry.find_container(root_of(container_id).value)
-    if container_id.parent is None or owners is None or not permit.deploys(app_of(owners[1])):
-        raise permit.refusal("enter a container that is not a task of its groups")
+    if container_id.parent is None or owners is None or not permit.may_deploy(app_of(owners[1])):
+        raise permit.make_refusal("enter a container that is not a task of its groups")
 
     _, executor = owners
-    if in_docker(executor.info.container):
+    if runs_in_docker(executor.info.container):
         # Imported only when needed, because many agents do not use Docker.
         from mesosctl.runtime.agent.docker_entry import reaches_host_as_root
 
         if reaches_host_as_root(executor):
-            raise permit.refusal("enter a Docker container in which it could act as root on the host")
+            raise permit.make_refusal("enter a Docker container in which it could act as root on the host")
     elif is_root(user):
-        raise permit.refusal("enter a container whose processes run as root on the host")
+        raise permit.make_refusal("enter a container whose processes run as root on the host")
 
 
 def check_container(
@@ -135,7 +141,7 @@ def _check_executor_launch(agent: Agent, acls: Acls | None, container_id: Contai
     if running is None or container_id.parent is None:
         raise Refusal(403, "An executor may only launch containers within its own")
     framework, executor = running
-    if in_docker(executor.info.container):
+    if runs_in_docker(executor.info.container):
         raise Refusal(403, "An executor in a Docker container may not launch containers: they would run on the host")
 
     own_users = {executor.user, *map(executor.user_of, executor.tasks())}
@@ -145,35 +151,39 @@ def _check_executor_launch(agent: Agent, acls: Acls | None, container_id: Contai
         raise Refusal(403, f"Not authorized to launch as user '{user}'")
 
 
-def _seen(frameworks: Iterable[FrameworkRecord], permit: Permit) -> Iterable[FrameworkRecord]:
+def _filter_frameworks(frameworks: Iterable[FrameworkRecord], permit: Permit) -> Iterable[FrameworkRecord]:
     return (framework for framework in frameworks if permit.allows("view_frameworks", framework.info.user))
 
 
-def _visible(framework: FrameworkRecord, permit: Permit) -> FrameworkRecord:
+def _copy_visible_executors(framework: FrameworkRecord, permit: Permit) -> FrameworkRecord:
     """Return a copy of a framework's record with only the executors and tasks that the caller may see."""
 
-    def seen(executor: ExecutorRecord) -> bool:
+    def is_visible(executor: ExecutorRecord) -> bool:
         return permit.allows("view_executors", user_of(framework, executor))
 
     shown = copy(framework)
     shown.executors = {
-        key: _with_tasks(framework, record, permit) for key, record in framework.executors.items() if seen(record)
+        key: _copy_visible_tasks(framework, record, permit)
+        for key, record in framework.executors.items()
+        if is_visible(record)
     }
-    shown.completed = deque(_with_tasks(framework, record, permit) for record in framework.completed if seen(record))
+    shown.completed = deque(
+        _copy_visible_tasks(framework, record, permit) for record in framework.completed if is_visible(record)
+    )
     return shown
 
 
-def _with_tasks(framework: FrameworkRecord, executor: ExecutorRecord, permit: Permit) -> ExecutorRecord:
+def _copy_visible_tasks(framework: FrameworkRecord, executor: ExecutorRecord, permit: Permit) -> ExecutorRecord:
     """Return a copy of an executor's record with only the tasks that the caller may see."""
 
-    def seen(task: TaskRecord) -> bool:
+    def is_visible(task: TaskRecord) -> bool:
         commands = (task.info.command, task.info.executor and task.info.executor.command)
         users = (command.user for command in commands if command and command.user)
         return permit.allows("view_tasks", next(users, None) or framework.info.user)
 
     shown = copy(executor)
-    shown.queued = {key: task for key, task in executor.queued.items() if seen(task)}
-    shown.launched = {key: task for key, task in executor.launched.items() if seen(task)}
-    shown.terminated = {key: task for key, task in executor.terminated.items() if seen(task)}
-    shown.completed = deque(task for task in executor.completed if seen(task))
+    shown.queued = {key: task for key, task in executor.queued.items() if is_visible(task)}
+    shown.launched = {key: task for key, task in executor.launched.items() if is_visible(task)}
+    shown.terminated = {key: task for key, task in executor.terminated.items() if is_visible(task)}
+    shown.completed = deque(task for task in executor.completed if is_visible(task))
     return shown

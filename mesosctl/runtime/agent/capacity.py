@@ -12,34 +12,34 @@ from collections.abc import Iterable, Iterator
 from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Resources
-from mesosctl.runtime.resources.amounts import Amount, covers, scalar_text
+from mesosctl.runtime.resources.amounts import Amount, covers, format_scalar
 from mesosctl.shared.marathon_model.answers.set_aside import RESOURCE, SetAside
 
 _IN_MEGABYTES = ("mem", "disk")
 
 
-def held(checkpointed: Iterable[Resource], executors: Iterable[ExecutorRecord]) -> Resources:
+def sum_held_resources(checkpointed: Iterable[Resource], executors: Iterable[ExecutorRecord]) -> Resources:
     """Return the dynamic reservations and volumes (`checkpointed`), plus what executors and tasks use outside them.
 
     The overhead of a command executor is left out, because the master does not count it either.
     """
     parts: list[Resources] = []
     for executor in executors:
-        parts += [task.resources for task in executor.tasks()] if executor.is_command else [executor.held()]
+        parts += [task.resources for task in executor.tasks()] if executor.is_command else [executor.sum_resources()]
     used = Resources.total(parts)
-    return Resources.of(checkpointed) + (used - used.checkpointed())
+    return Resources.from_messages(checkpointed) + (used - used.select_checkpointed())
 
 
-def shortfalls(real: Resources, claimed: Resources) -> Iterator[SetAside]:
+def find_shortfalls(real: Resources, claimed: Resources) -> Iterator[SetAside]:
     """Yield a report for each resource of which the agent claims more than it really has."""
     amounts = dict(real.items())
     for kind, amount in claimed.items():
         if kind not in amounts or not covers(amounts[kind], amount):
-            available = _text(kind.name, amounts[kind]) if kind in amounts else "none"
-            reason = f"tasks and reservations need {_text(kind.name, amount)}, but the agent has {available}"
+            available = _format_amount(kind.name, amounts[kind]) if kind in amounts else "none"
+            reason = f"tasks and reservations need {_format_amount(kind.name, amount)}, but the agent has {available}"
             yield SetAside(RESOURCE, kind.name, reason)
 
 
-def _text(name: str, amount: Amount) -> str:
-    text = scalar_text(amount) if isinstance(amount, int) else str(amount)
+def _format_amount(name: str, amount: Amount) -> str:
+    text = format_scalar(amount) if isinstance(amount, int) else str(amount)
     return f"{text} MB" if name in _IN_MEGABYTES else text

@@ -93,29 +93,29 @@ def agent_folder(agent_id: str) -> str:
 
 def framework_folder(framework_id: str) -> str:
     """Return the path of a framework's folder. Like those of executors and runs, it is relative to `agent_folder`."""
-    return f"frameworks/{_name(framework_id)}"
+    return f"frameworks/{_escape_id(framework_id)}"
 
 
 def executor_folder(framework_id: str, executor_id: str) -> str:
-    return f"{framework_folder(framework_id)}/executors/{_name(executor_id)}"
+    return f"{framework_folder(framework_id)}/executors/{_escape_id(executor_id)}"
 
 
 def run_folder(framework_id: str, executor_id: str, container_id: str) -> str:
     return f"{executor_folder(framework_id, executor_id)}/runs/{container_id}"
 
 
-def _name(identifier: str) -> str:
+def _escape_id(identifier: str) -> str:
     """Turn an id into a unique file name."""
     name = identifier.replace("%", "%25").replace("/", "%2F")
-    return name.replace(".", "%2E") if name in (".", "..") else storable(name)
+    return name.replace(".", "%2E") if name in (".", "..") else to_storable_name(name)
 
 
 def is_file_name(text: str) -> bool:
     """Check whether an id can be used unchanged as the name of a directory, without leading out of its parent."""
-    return text not in ("", ".", "..") and "/" not in text and storable(text) == text
+    return text not in ("", ".", "..") and "/" not in text and to_storable_name(text) == text
 
 
-def storable(name: str) -> str:
+def to_storable_name(name: str) -> str:
     """Return a name unchanged, or its SHA-256 digest if it is too long for a file name or contains a NUL.
 
     Nothing is lost by that, because recovery reads ids from the content of files, never from their names.
@@ -171,20 +171,20 @@ class CheckpointWriter:
         self._store = store
         self._encode = msgspec.json.Encoder().encode
 
-    def agent(self, info: AgentInfo) -> None:
+    def write_agent(self, info: AgentInfo) -> None:
         """Store the AgentInfo, and make this agent id the latest. Raises OSError."""
         assert info.id is not None
         self._store.register(info.id.value, self._encode(info))
 
-    def resources(self, resources: tuple[Resource, ...]) -> None:
+    def write_resources(self, resources: tuple[Resource, ...]) -> None:
         """Store the dynamic reservations and persistent volumes. Raises OSError."""
         self._store.save(RESOURCES, self._encode(resources))
 
-    def framework(self, info: FrameworkInfo) -> None:
+    def write_framework(self, info: FrameworkInfo) -> None:
         if info.checkpoint and info.id:
             self._store.put(f"{framework_folder(info.id.value)}/{FRAMEWORK_INFO}", self._encode(info))
 
-    def executor(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
+    def write_executor(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
         """Store an executor's ExecutorInfo, and the details of its current run."""
         if framework.info.checkpoint:
             folder = executor_folder(framework.id, executor.id)
@@ -192,39 +192,43 @@ class CheckpointWriter:
             run = RunInfo(
                 executor.directory, executor.user, executor.is_command, executor.launched_at, executor.recovery_timeout
             )
-            self._store.put(f"{self._run(framework, executor)}/{RUN_INFO}", self._encode(run))
+            self._store.put(f"{self._run_folder(framework, executor)}/{RUN_INFO}", self._encode(run))
 
-    def forked(self, framework: FrameworkRecord, executor: ExecutorRecord, pid: int) -> None:
+    def write_forked_pid(self, framework: FrameworkRecord, executor: ExecutorRecord, pid: int) -> None:
         if framework.info.checkpoint:
             content = self._encode(Forked(pid, start_time(pid)))
-            self._store.put(f"{self._run(framework, executor)}/{FORKED_PID}", content)
+            self._store.put(f"{self._run_folder(framework, executor)}/{FORKED_PID}", content)
 
-    def address(self, framework: FrameworkRecord, executor: ExecutorRecord, address: ExecutorAddress) -> None:
+    def write_executor_address(
+        self, framework: FrameworkRecord, executor: ExecutorRecord, address: ExecutorAddress
+    ) -> None:
         """Store the address of an executor that uses libmesos' driver, so that a restarted agent can contact it."""
         if framework.info.checkpoint:
-            self._store.put(f"{self._run(framework, executor)}/{LIBPROCESS_PID}", self._encode(address))
+            self._store.put(f"{self._run_folder(framework, executor)}/{LIBPROCESS_PID}", self._encode(address))
 
-    def task(self, framework: FrameworkRecord, executor: ExecutorRecord, task: TaskInfo) -> None:
+    def write_task(self, framework: FrameworkRecord, executor: ExecutorRecord, task: TaskInfo) -> None:
         if framework.info.checkpoint:
-            path = f"{self._task(framework, executor, task.task_id.value)}/{TASK_INFO}"
+            path = f"{self._task_folder(framework, executor, task.task_id.value)}/{TASK_INFO}"
             self._store.put(path, self._encode(task))
 
-    def update(self, framework: FrameworkRecord, executor: ExecutorRecord, status: TaskStatus) -> None:
+    def append_update(self, framework: FrameworkRecord, executor: ExecutorRecord, status: TaskStatus) -> None:
         if framework.info.checkpoint:
-            path = f"{self._task(framework, executor, status.task_id.value)}/{TASK_UPDATES}"
+            path = f"{self._task_folder(framework, executor, status.task_id.value)}/{TASK_UPDATES}"
             self._store.add(path, self._encode(Update(status)))
 
-    def acknowledged(self, framework: FrameworkRecord, executor: ExecutorRecord, task_id: str, uuid: bytes) -> None:
+    def append_acknowledgement(
+        self, framework: FrameworkRecord, executor: ExecutorRecord, task_id: str, uuid: bytes
+    ) -> None:
         if framework.info.checkpoint:
-            path = f"{self._task(framework, executor, task_id)}/{TASK_UPDATES}"
+            path = f"{self._task_folder(framework, executor, task_id)}/{TASK_UPDATES}"
             self._store.add(path, self._encode(Acknowledgement(uuid)))
 
-    def completed(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
+    def mark_run_completed(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
         if framework.info.checkpoint:
-            self._store.put(f"{self._run(framework, executor)}/{SENTINEL}", b"")
+            self._store.put(f"{self._run_folder(framework, executor)}/{SENTINEL}", b"")
 
-    def _run(self, framework: FrameworkRecord, executor: ExecutorRecord) -> str:
+    def _run_folder(self, framework: FrameworkRecord, executor: ExecutorRecord) -> str:
         return run_folder(framework.id, executor.id, executor.container_id)
 
-    def _task(self, framework: FrameworkRecord, executor: ExecutorRecord, task_id: str) -> str:
-        return f"{self._run(framework, executor)}/tasks/{_name(task_id)}"
+    def _task_folder(self, framework: FrameworkRecord, executor: ExecutorRecord, task_id: str) -> str:
+        return f"{self._run_folder(framework, executor)}/tasks/{_escape_id(task_id)}"

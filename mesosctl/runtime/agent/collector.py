@@ -33,20 +33,20 @@ from mesosctl.shared.disk_space import Amount, DiskSpace, Pressure
 
 log = logging.getLogger(__name__)
 
-_CHEAP = (Kind.CACHED_FILE, Kind.CONTAINER, Kind.IMAGE)
-_VALUABLE = (Kind.RECENT_SANDBOX, Kind.CONTAINER_WITH_DATA, Kind.TRASH, Kind.WAITING_DATA)
+_CHEAP_KINDS = (Kind.CACHED_FILE, Kind.CONTAINER, Kind.IMAGE)
+_VALUABLE_KINDS = (Kind.RECENT_SANDBOX, Kind.CONTAINER_WITH_DATA, Kind.TRASH, Kind.WAITING_DATA)
 
-_LOOK_SECONDS = 1.0
+_POLL_SECONDS = 1.0
 _FULL_SECONDS = 5.0
 """The interval of the rounds while a disk is full."""
-_GROWTH = 0.01
+_GROWTH_FOR_EARLY_ROUND = 0.01
 """If a disk under pressure has filled by this fraction of its size since the last round, the next begins at once."""
-_PATIENCE_SECONDS = 60.0
+_ANSWER_TIMEOUT_SECONDS = 60.0
 """How long valuable data on a full disk is spared while it is unknown whether something cheaper can be deleted.
 
 An agent that has just started, for example, cannot ask frameworks until it has registered.
 """
-_NEGLIGIBLE = 0.005
+_NEGLIGIBLE_FRACTION = 0.005
 """Recent sandboxes are kept if together they take up less than this fraction of a disk."""
 _ROOM_FOR_A_RETRY = 0.1
 """The fraction of a disk that `make_room` tries to free after a write has failed."""
@@ -67,11 +67,11 @@ class _Round:
     undecided: set[int] = field(default_factory=set)
     """The devices that hold garbage of which the owner cannot say yet whether it is needed."""
 
-    def pressed(self, places: Iterable[Path], least: Pressure) -> dict[int, DiskSpace]:
+    def find_disks_under_pressure(self, places: Iterable[Path], least: Pressure) -> dict[int, DiskSpace]:
         """Return, by device, the file systems of these paths that are under at least the pressure `least`."""
         return {
             device: space
-            for device, space in _file_systems(places).items()
+            for device, space in _measure_file_systems(places).items()
             if self.device in (None, device) and space.pressure(self.headroom) >= least
         }
 
@@ -105,31 +105,31 @@ class Collector:
         last_round, after_last_round = -math.inf, dict[int, DiskSpace]()
         while True:
             await asyncio.to_thread(reserve.fill)
-            await asyncio.sleep(min(interval, _LOOK_SECONDS))
+            await asyncio.sleep(min(interval, _POLL_SECONDS))
 
             waited = self._monotonic() - last_round
-            disks = await self._disks()
+            disks = await self._measure_watched_disks()
             if any(
                 self._is_due(space, after_last_round.get(device), waited, interval) for device, space in disks.items()
             ):
                 with skip_on_failure(log, "collect garbage"):
                     await self.collect()
-                last_round, after_last_round = self._monotonic(), await self._disks()
+                last_round, after_last_round = self._monotonic(), await self._measure_watched_disks()
             elif all(space.pressure(self._headroom) < Pressure.SHORT for space in disks.values()):
                 self._undecided_since.clear()
 
     async def collect(self) -> None:
         """Run one round on all disks, and relieve them as far as possible."""
-        await self._go_through(_Round(self._headroom, Kind.WAITING_DATA if self._headroom else Kind.RECENT_SANDBOX))
+        await self._run_round(_Round(self._headroom, Kind.WAITING_DATA if self._headroom else Kind.RECENT_SANDBOX))
 
     async def make_room(self, place: Path) -> bool:
         """Free a further tenth of the disk that holds `place`, after something did not fit on it.
 
         The trash is spared. Returns whether anything was deleted.
         """
-        for device, space in _file_systems([place]).items():
+        for device, space in _measure_file_systems([place]).items():
             headroom = space.free_part + _ROOM_FOR_A_RETRY
-            return await self._go_through(_Round(headroom, Kind.CONTAINER_WITH_DATA, device))
+            return await self._run_round(_Round(headroom, Kind.CONTAINER_WITH_DATA, device))
         return False
 
     async def relieve_full_disk(self, place: Path) -> None:
@@ -137,17 +137,17 @@ class Collector:
 
         Volumes and the trash are spared. Images would be cheaper to lose, but no framework can be asked about them yet.
         """
-        for device in _file_systems([place]):
-            await self._go_through(_Round(0.0, Kind.RECENT_SANDBOX, device))
+        for device in _measure_file_systems([place]):
+            await self._run_round(_Round(0.0, Kind.RECENT_SANDBOX, device))
 
-    async def give_up_one(self, place: Path) -> bool:
+    async def delete_cheapest_valuable(self, place: Path) -> bool:
         """Delete one valuable item, the cheapest, from the full disk that holds `place`. Returns whether there was one.
 
         This is the last resort of an agent that cannot start otherwise.
         """
-        for device in _file_systems([place]):
+        for device in _measure_file_systems([place]):
             round = _Round(0.0, Kind.WAITING_DATA, device)
-            for garbage in await self._list(round, _VALUABLE, Pressure.FULL):
+            for garbage in await self._list_garbage(round, _VALUABLE_KINDS, Pressure.FULL):
                 await self._remove(round, garbage)
                 if round.removed:
                     return True
@@ -155,13 +155,13 @@ class Collector:
 
     # When to collect
 
-    async def _disks(self) -> dict[int, DiskSpace]:
+    async def _measure_watched_disks(self) -> dict[int, DiskSpace]:
         """Return the space on every file system that an owner uses, by device."""
         places: list[Path] = []
         for owner in self._owners:
             with skip_on_failure(log, "find the disks to watch"):
-                places += await owner.places()
-        return _file_systems(places)
+                places += await owner.list_places()
+        return _measure_file_systems(places)
 
     def _is_due(self, space: DiskSpace, after_last_round: DiskSpace | None, waited: float, interval: float) -> bool:
         """Check whether a disk calls for a new round, `waited` seconds after the last one.
@@ -176,17 +176,17 @@ class Collector:
         if (
             after_last_round is None
             or pressure > after_last_round.pressure(self._headroom)
-            or space.free_part < after_last_round.free_part - _GROWTH
+            or space.free_part < after_last_round.free_part - _GROWTH_FOR_EARLY_ROUND
         ):
             return True
         return waited >= (min(interval, _FULL_SECONDS) if pressure is Pressure.FULL else interval)
 
     # A round
 
-    async def _go_through(self, round: _Round) -> bool:
+    async def _run_round(self, round: _Round) -> bool:
         """Delete cheap garbage, then old sandboxes, and then valuable data. Returns whether anything was deleted."""
         async with self._collecting:
-            await self._free(round, _CHEAP, Pressure.FILLING)
+            await self._free(round, _CHEAP_KINDS, Pressure.FILLING)
             await self._free(round, (Kind.OLD_SANDBOX,), Pressure.SHORT)
             await self._free_valuable(round)
         return round.removed > 0
@@ -195,8 +195,8 @@ class Collector:
         """Delete garbage of these kinds for as long as its disk is under at least the pressure `least`."""
         # The kinds are listed one at a time, because deleting a container may leave its image unused.
         for kind in kinds:
-            for garbage in await self._list(round, (kind,), least):
-                if round.pressed(garbage.places, least):
+            for garbage in await self._list_garbage(round, (kind,), least):
+                if round.find_disks_under_pressure(garbage.places, least):
                     await self._remove(round, garbage)
 
     async def _free_valuable(self, round: _Round) -> None:
@@ -205,29 +205,33 @@ class Collector:
         An item is deleted if deleting all remaining candidates would lower the pressure on its disk, and the collector
         is not waiting for an answer about cheaper garbage there.
         """
-        kinds = [kind for kind in _VALUABLE if kind <= round.last_kind]
-        candidates = await self._list(round, kinds, Pressure.SHORT)
-        self._sizes = await asyncio.to_thread(self._measure, candidates)
-        candidates = self._without_negligible_sandboxes(round, candidates)
+        kinds = [kind for kind in _VALUABLE_KINDS if kind <= round.last_kind]
+        candidates = await self._list_garbage(round, kinds, Pressure.SHORT)
+        self._sizes = await asyncio.to_thread(self._measure_sizes, candidates)
+        candidates = self._spare_negligible_sandboxes(round, candidates)
 
         # The space that could still be freed on each disk. Young trash counts only if the disk is full.
         on_full_disk: dict[int, Amount] = {}
         on_short_disk: dict[int, Amount] = {}
 
         def count(garbage: Garbage, sign: int) -> None:
-            self._count(garbage, on_full_disk, sign)
+            self._add_to_totals(garbage, on_full_disk, sign)
             if not garbage.needs_full_disk:
-                self._count(garbage, on_short_disk, sign)
+                self._add_to_totals(garbage, on_short_disk, sign)
 
         def is_worth_freeing(device: int, space: DiskSpace) -> bool:
             available = (on_full_disk if space.is_full else on_short_disk).get(device, Amount())
-            return _relieves(available, space, round.headroom) and not self._awaits_answer(round, device, space)
+            return _would_lower_pressure(available, space, round.headroom) and not self._awaits_answer(
+                round, device, space
+            )
 
         for garbage in candidates:
             count(garbage, 1)
 
         for garbage in candidates:
-            disks = round.pressed(garbage.places, Pressure.FULL if garbage.needs_full_disk else Pressure.SHORT)
+            disks = round.find_disks_under_pressure(
+                garbage.places, Pressure.FULL if garbage.needs_full_disk else Pressure.SHORT
+            )
             if any(is_worth_freeing(device, space) for device, space in disks.items()):
                 count(garbage, -1)
                 await self._remove(round, garbage)
@@ -235,7 +239,7 @@ class Collector:
                     # The image of the deleted container may be unused now, and is cheaper than the next item.
                     await self._free(round, (Kind.IMAGE,), Pressure.FILLING)
 
-    def _without_negligible_sandboxes(self, round: _Round, candidates: list[Garbage]) -> list[Garbage]:
+    def _spare_negligible_sandboxes(self, round: _Round, candidates: list[Garbage]) -> list[Garbage]:
         """Return the candidates, without the recent sandboxes if deleting all of them would free next to nothing.
 
         Otherwise a disk that runs short after every deployment would never keep the logs of a failed one. If a disk is
@@ -244,14 +248,16 @@ class Collector:
         sandboxes = [garbage for garbage in candidates if garbage.kind is Kind.RECENT_SANDBOX]
         totals: dict[int, Amount] = {}
         for garbage in sandboxes:
-            self._count(garbage, totals, 1)
+            self._add_to_totals(garbage, totals, 1)
 
-        disks = round.pressed({place for garbage in sandboxes for place in garbage.places}, Pressure.SHORT)
+        disks = round.find_disks_under_pressure(
+            {place for garbage in sandboxes for place in garbage.places}, Pressure.SHORT
+        )
         gains = (
             space.after_freeing(totals.get(device, Amount())).free_part - space.free_part
             for device, space in disks.items()
         )
-        if any(space.is_full for space in disks.values()) or any(gain >= _NEGLIGIBLE for gain in gains):
+        if any(space.is_full for space in disks.values()) or any(gain >= _NEGLIGIBLE_FRACTION for gain in gains):
             return candidates
         return [garbage for garbage in candidates if garbage.kind is not Kind.RECENT_SANDBOX]
 
@@ -265,9 +271,9 @@ class Collector:
             self._undecided_since.pop(device, None)
             return False
         waited = self._monotonic() - self._undecided_since.setdefault(device, self._monotonic())
-        return not space.is_full or waited < _PATIENCE_SECONDS
+        return not space.is_full or waited < _ANSWER_TIMEOUT_SECONDS
 
-    async def _list(self, round: _Round, kinds: Iterable[Kind], least: Pressure) -> list[Garbage]:
+    async def _list_garbage(self, round: _Round, kinds: Iterable[Kind], least: Pressure) -> list[Garbage]:
         """Return the garbage of these kinds that can be deleted from disks under at least the pressure `least`.
 
         Owners that have no such disk are not asked. If an owner cannot say yet whether an item is needed, the item is
@@ -277,10 +283,12 @@ class Collector:
         for kind in kinds:
             for owner in self._owners:
                 with skip_on_failure(log, "look for garbage"):
-                    if round.pressed(await owner.places(), least):
-                        listed += await owner.garbage(kind)
+                    if round.find_disks_under_pressure(await owner.list_places(), least):
+                        listed += await owner.list_garbage(kind)
 
-        disks = {places: round.pressed(places, least) for places in {garbage.places for garbage in listed}}
+        disks = {
+            places: round.find_disks_under_pressure(places, least) for places in {garbage.places for garbage in listed}
+        }
         round.undecided.update(*(disks[garbage.places] for garbage in listed if garbage.remove is None))
         return [garbage for garbage in listed if garbage.remove and disks[garbage.places]]
 
@@ -288,14 +296,14 @@ class Collector:
         """Delete one item and log it. A failure is only logged."""
         assert garbage.remove is not None
         what = f"the {garbage.kind.name.lower().replace('_', ' ')} {garbage.name}"
-        level = logging.WARNING if garbage.kind in _VALUABLE else logging.INFO
-        spaces = "; ".join(map(str, _file_systems(garbage.places).values()))
+        level = logging.WARNING if garbage.kind in _VALUABLE_KINDS else logging.INFO
+        spaces = "; ".join(map(str, _measure_file_systems(garbage.places).values()))
         log.log(level, "Freeing space (%s): %s", spaces, what)
         with skip_on_failure(log, f"remove {what}"):
             await garbage.remove()
             round.removed += 1
 
-    def _measure(self, candidates: Iterable[Garbage]) -> dict[tuple[Kind, str], Amount]:
+    def _measure_sizes(self, candidates: Iterable[Garbage]) -> dict[tuple[Kind, str], Amount]:
         """Return the size of each candidate, from the cache if possible. Those that cannot be measured are left out."""
         sizes = {}
         for garbage in candidates:
@@ -304,19 +312,19 @@ class Collector:
                 sizes[key] = self._sizes[key] if key in self._sizes else garbage.measure()
         return sizes
 
-    def _count(self, garbage: Garbage, totals: dict[int, Amount], sign: int) -> None:
+    def _add_to_totals(self, garbage: Garbage, totals: dict[int, Amount], sign: int) -> None:
         """Add an item's size to the totals of its file systems, or subtract it if `sign` is -1."""
         size = self._sizes.get((garbage.kind, garbage.name), Amount())
-        for device in _file_systems(garbage.places):
+        for device in _measure_file_systems(garbage.places):
             total = totals.get(device, Amount())
             totals[device] = Amount(total.bytes + sign * size.bytes, total.inodes + sign * size.inodes)
 
 
-def _relieves(amount: Amount, space: DiskSpace, headroom: float) -> bool:
+def _would_lower_pressure(amount: Amount, space: DiskSpace, headroom: float) -> bool:
     return space.after_freeing(amount).pressure(headroom) < space.pressure(headroom)
 
 
-def _file_systems(places: Iterable[Path]) -> dict[int, DiskSpace]:
+def _measure_file_systems(places: Iterable[Path]) -> dict[int, DiskSpace]:
     """Return the space on the file systems of these paths, by device. Paths that do not exist are skipped."""
     spaces = {}
     for place in places:

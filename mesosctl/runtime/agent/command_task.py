@@ -16,13 +16,14 @@ from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo
 EXECUTOR_MODULE = "mesosctl.runtime.executor"
 OVERHEAD = {"cpus": 0.1, "mem": 32.0}
 """The resources of the command executor itself. `mem` in MB."""
-_SHOWN = 15
+_MAX_COMMAND_LENGTH = 15
 """In the name of an executor, the command is truncated to this length."""
 
 
-def command_executor(framework_id: FrameworkID, task: TaskInfo) -> ExecutorInfo:
+def make_command_executor(framework_id: FrameworkID, task: TaskInfo) -> ExecutorInfo:
     """Return the ExecutorInfo for a task that has a command and no executor. The executor gets the task's id."""
     allocation = next((resource.allocation_info for resource in task.resources), None)
+    description = _describe_command(task.command or CommandInfo())
     return ExecutorInfo(
         executor_id=ExecutorID(task.task_id.value),
         framework_id=framework_id,
@@ -39,19 +40,19 @@ def command_executor(framework_id: FrameworkID, task: TaskInfo) -> ExecutorInfo:
             Resource(name=name, type=Value.Type.SCALAR, scalar=Value.Scalar(amount), allocation_info=allocation)
             for name, amount in OVERHEAD.items()
         ),
-        name=f"Command Executor (Task: {task.task_id.value}) (Command: {_shown(task.command or CommandInfo())})",
+        name=f"Command Executor (Task: {task.task_id.value}) (Command: {description})",
         source=task.task_id.value,
     )
 
 
-def _shown(command: CommandInfo) -> str:
+def _describe_command(command: CommandInfo) -> str:
     if command.shell:
-        return f"sh -c '{_cut(command.value)}'" if command.value is not None else "NO COMMAND"
+        return f"sh -c '{_truncate(command.value)}'" if command.value is not None else "NO COMMAND"
     if command.value is None:
         return "NO EXECUTABLE"
-    return f"[{_cut(', '.join([command.value, *command.arguments]))}]"
+    return f"[{_truncate(', '.join([command.value, *command.arguments]))}]"
 
 
-def _cut(text: str | None) -> str:
+def _truncate(text: str | None) -> str:
     text = text or ""
-    return text if len(text) <= _SHOWN else text[: _SHOWN - 3] + "..."
+    return text if len(text) <= _MAX_COMMAND_LENGTH else text[: _MAX_COMMAND_LENGTH - 3] + "..."

@@ -13,7 +13,7 @@ import msgspec
 FILE = Path("/etc/mesos-container-proxy.json")
 
 
-def container_proxy(own_names: Iterable[str]) -> dict[str, str]:
+def read_container_proxy(own_names: Iterable[str]) -> dict[str, str]:
     """Return the proxy variables for a new container, each in lower and in upper case.
 
     `own_names` are the variables that the container sets itself. If it sets one in either case, both spellings are left

@@ -20,18 +20,18 @@ from mesosctl.runtime.agent import stranded_data
 from mesosctl.runtime.agent.adopted import AdoptedProcesses
 from mesosctl.runtime.agent.collector import Collector
 from mesosctl.runtime.agent.containerizer.base import Containerizer
-from mesosctl.runtime.agent.containerizer.isolation import isolators
+from mesosctl.runtime.agent.containerizer.isolation import make_isolators
 from mesosctl.runtime.agent.containerizer.memory_protection import unprotect_own_groups
 from mesosctl.runtime.agent.containerizer.mesos import MesosContainerizer
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.effects import AgentEffects
 from mesosctl.runtime.agent.environment import (
     AgentAddress,
-    configured_variables,
-    executor_environment,
-    host_variables,
-    share_authorities,
-    tls_file,
+    copy_cas_into_sandbox,
+    get_tls_file_path,
+    make_executor_environment,
+    make_host_variables,
+    parse_configured_variables,
 )
 from mesosctl.runtime.agent.executor_api import ExecutorStreams
 from mesosctl.runtime.agent.fetching import Destination, Fetcher
@@ -48,11 +48,11 @@ from mesosctl.runtime.agent.records import (
     LaunchError,
     UnusableVolume,
 )
-from mesosctl.runtime.agent.sandbox import create_sandbox, let_in, open_output, sandbox_path
+from mesosctl.runtime.agent.sandbox import create_sandbox, grant_group_access, open_output, sandbox_path
 from mesosctl.runtime.agent.sandbox_gc import mark_ended
 from mesosctl.runtime.agent.secret_files import SecretFiles
 from mesosctl.runtime.agent.shares import FETCHES, Shares, owner_of
-from mesosctl.runtime.agent.statistics import running
+from mesosctl.runtime.agent.statistics import list_running_executors
 from mesosctl.runtime.agent.tokens import Tokens
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.agent.volume_owner import give_volumes
@@ -60,7 +60,7 @@ from mesosctl.runtime.agent.volumes import close_volume, is_volume, link_volumes
 from mesosctl.runtime.agent.withholding import Withholding
 from mesosctl.runtime.background import skip_on_failure, start_one_off
 from mesosctl.runtime.clock import LoopClock
-from mesosctl.runtime.container_info import in_docker
+from mesosctl.runtime.container_info import runs_in_docker
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.process.processes import kill_all
 from mesosctl.runtime.process.user import ids_of
@@ -107,23 +107,25 @@ class Containers:
         self._volumes = volumes
         # Copied once, because reading os.environ takes longer than building the rest of an executor's environment.
         self._inherited = dict(os.environ)
-        self._shared = host_variables(self._inherited, configured_variables(flags.executor_environment_variables))
+        self._shared_variables = make_host_variables(
+            self._inherited, parse_configured_variables(flags.executor_environment_variables)
+        )
         self._secrets = SecretFiles(flags.work_dir, flags.runtime_dir)
         self._flags = flags
         self._address = address
         self._streams = streams
-        self._adopted = AdoptedProcesses(self._exited)
+        self._adopted = AdoptedProcesses(self._on_exited)
 
         names = [name.strip() for name in flags.containerizers.split(",") if name.strip()]
-        self._fork_server = ForkServer(self._spawned, self._exited, [DOCKER_MODULE] if DOCKER in names else [])
+        self._fork_server = ForkServer(self._on_spawned, self._on_exited, [DOCKER_MODULE] if DOCKER in names else [])
         self.fetcher = Fetcher(flags, self._fork_server)
         self._collector = collector
         collector.watch(self.fetcher)
 
         self._docker: DockerContainerizer | None = None
         self.docker_sessions: DockerSessions | None = None
-        self._isolators = isolators(flags) if MESOS in names else []
-        self._containerizers = {name: self._containerizer(name) for name in names}
+        self._isolators = make_isolators(flags) if MESOS in names else []
+        self._containerizers = {name: self._make_containerizer(name) for name in names}
         if not names:
             raise ValueError("No containerizers specified")
         self._launching: dict[str, asyncio.Task[None]] = {}
@@ -141,24 +143,24 @@ class Containers:
             flags.work_dir,
             address.ip,
             switch_user=flags.switch_user,
-            variables=self._shared,
+            variables=self._shared_variables,
             groups=NestedGroups(self._isolators),
             secrets=self._secrets,
             confines=flags.confines,
         )
 
-    def _containerizer(self, name: str) -> Containerizer:
+    def _make_containerizer(self, name: str) -> Containerizer:
         """Create the containerizer `name` from the flag `containerizers`. Raises ValueError for an unknown one."""
         clock = LoopClock()
         if name == MESOS:
-            return MesosContainerizer(self._isolators, self._fork_server, clock, self._limited)
+            return MesosContainerizer(self._isolators, self._fork_server, clock, self._on_limit_exceeded)
         if name == DOCKER:
             # Imported only when needed, because many agents do not use Docker.
             from mesosctl.runtime.agent.containerizer.docker import DockerContainerizer
             from mesosctl.runtime.agent.nested.docker_sessions import DockerSessions
 
             docker = DockerContainerizer(
-                self._flags, self._fork_server, clock, self._executors, self._collector.make_room
+                self._flags, self._fork_server, clock, self._list_executors, self._collector.make_room
             )
             self._docker, self.docker_sessions = docker, DockerSessions(docker.engine)
             return docker
@@ -185,7 +187,7 @@ class Containers:
         )
 
         if self._docker:
-            self.master.recipients[needed_images.EXECUTOR_ID.value] = self._docker.images.answered
+            self.master.recipients[needed_images.EXECUTOR_ID.value] = self._docker.images.handle_answer
             self._docker.images.send = self.master.send
             self._collector.watch(self._docker.garbage)
 
@@ -199,37 +201,37 @@ class Containers:
         if self._docker:
             await self._docker.watch.run()
 
-    def _executors(self) -> list[ExecutorRecord]:
+    def _list_executors(self) -> list[ExecutorRecord]:
         return [executor for _, executor in self.agent.registry.executors()]
 
-    def sandboxes(self) -> list[str]:
+    def list_active_sandboxes(self) -> list[str]:
         """Return the sandboxes that are being written to, including those of nested containers."""
         nested = (container.surroundings.directory for container in self.nested.running())
-        return list(dict.fromkeys((*self.agent.registry.directories(), *nested)))
+        return list(dict.fromkeys((*self.agent.registry.list_sandboxes(), *nested)))
 
     async def _recover(self, adopted: list[ExecutorRecord]) -> None:
         """Let each containerizer take over its share of the executors that survived a restart of the agent."""
         for containerizer in self._containerizers.values():
-            own = [executor for executor in adopted if self._of(executor) is containerizer]
+            own = [executor for executor in adopted if self._find_containerizer(executor) is containerizer]
             with skip_on_failure(log, "take over all containers of the previous agent"):
                 await containerizer.recover(own)
 
     # AgentEffects
 
-    def to_master(self, message: agent_protocol.FromAgent) -> None:
+    def send_to_master(self, message: agent_protocol.FromAgent) -> None:
         self.master.send(message)
 
-    def to_executor(self, container_id: str, event: Event) -> None:
+    def send_to_executor(self, container_id: str, event: Event) -> None:
         self._streams.send(container_id, event)
 
-    def sandbox(self, agent_id: AgentID, framework_id: str, executor_id: str, container_id: str) -> str:
+    def get_sandbox_path(self, agent_id: AgentID, framework_id: str, executor_id: str, container_id: str) -> str:
         return sandbox_path(self._flags.work_dir, agent_id.value, framework_id, executor_id, container_id)
 
     def launch(self, framework: FrameworkInfo, executor: ExecutorRecord) -> None:
         self._launching[executor.container_id] = start_one_off(self._launch(framework, executor))
 
-    def hold(self, executor: ExecutorRecord) -> None:
-        if containerizer := self._of(executor):
+    def update_limits(self, executor: ExecutorRecord) -> None:
+        if containerizer := self._find_containerizer(executor):
             containerizer.update(executor)
 
     def destroy(self, executor: ExecutorRecord) -> None:
@@ -238,7 +240,7 @@ class Containers:
         self.nested.destroy_within(executor.container_id)
         if not self._fork_server.destroy(executor.container_id):
             self._adopted.destroy(executor.container_id)
-        if containerizer := self._of(executor):
+        if containerizer := self._find_containerizer(executor):
             containerizer.destroy(executor)
 
     def adopt(self, executor: ExecutorRecord) -> None:
@@ -253,9 +255,9 @@ class Containers:
 
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         self._volumes.keep(before, now)
-        self.withholding.volumes_changed()
+        self.withholding.on_volumes_changed()
 
-    def show_volumes(self, executor: ExecutorRecord) -> None:
+    def link_task_volumes(self, executor: ExecutorRecord) -> None:
         try:
             self._link_volumes(executor)
         except (OSError, LookupError, ValueError) as error:
@@ -273,7 +275,7 @@ class Containers:
 
         Their processes are also killed directly, because the agent may exit before the usual clean-up has run.
         """
-        pids = [executor.pid for executor in running(self.agent) if executor.pid is not None]
+        pids = [executor.pid for executor in list_running_executors(self.agent) if executor.pid is not None]
         pids += [nested.pid for nested in self.nested.running()]
         for _, executor in self.agent.registry.executors():
             self.destroy(executor)
@@ -287,23 +289,25 @@ class Containers:
             metrics |= containerizer.metrics()
         return metrics
 
-    def limitation(self, executor: ExecutorRecord) -> Ending | None:
+    def find_exceeded_limit(self, executor: ExecutorRecord) -> Ending | None:
         """Return the limit that a container exceeded, if it did."""
-        containerizer = self._of(executor)
-        return containerizer.limitation(executor.container_id) if containerizer else None
+        containerizer = self._find_containerizer(executor)
+        return containerizer.find_exceeded_limit(executor.container_id) if containerizer else None
 
     async def usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
         """Return the resource usage of these executors' containers, by container id. `timestamp` is left at 0."""
         statistics = {executor.container_id: ResourceStatistics(timestamp=0.0) for executor in executors}
         parts = (
-            containerizer.usage([executor for executor in executors if self._of(executor) is containerizer])
+            containerizer.read_usage(
+                [executor for executor in executors if self._find_containerizer(executor) is containerizer]
+            )
             for containerizer in self._containerizers.values()
         )
         for part in await asyncio.gather(*parts):
             statistics |= part
         return statistics
 
-    def _of(self, executor: ExecutorRecord) -> Containerizer | None:
+    def _find_containerizer(self, executor: ExecutorRecord) -> Containerizer | None:
         """Return the first configured containerizer that supports an executor's container, or None."""
         container = executor.info.container
         return next(
@@ -315,7 +319,7 @@ class Containers:
         """Start an executor's container. If that fails or is cancelled, clean up and tell the agent."""
         container_id = executor.container_id
         try:
-            await self._start(framework, executor)
+            await self._prepare_and_launch(framework, executor)
         # Catch everything, or the task would stay in TASK_STAGING forever.
         except Exception as error:
             if not isinstance(error, LaunchError | OSError | LookupError | ValueError):
@@ -325,20 +329,20 @@ class Containers:
             self.agent.container_failed(container_id, f"Failed to launch container: {error}", labels)
         except asyncio.CancelledError:
             # `destroy` cancels a launch that is still in progress.
-            start_one_off(self._end(container_id, _KILLED))
+            start_one_off(self._finish_container(container_id, _KILLED))
         finally:
             self._launching.pop(container_id, None)
 
-    async def _start(self, framework: FrameworkInfo, executor: ExecutorRecord) -> None:
+    async def _prepare_and_launch(self, framework: FrameworkInfo, executor: ExecutorRecord) -> None:
         """Prepare an executor's accounts, sandbox, volumes, environment and downloads, and then launch its container.
 
         Raises LaunchError, OSError, LookupError or ValueError if a step fails.
         """
         assert self.agent.info.id is not None
-        containerizer = self._of(executor)
+        containerizer = self._find_containerizer(executor)
         if containerizer is None:
             needed = f"an image needs '{DOCKER}' and a Docker engine"
-            if not in_docker(executor.info.container):
+            if not runs_in_docker(executor.info.container):
                 needed = f"a task without an image needs '{MESOS}'"
             raise LaunchError(
                 f"None of the enabled containerizers ({self._flags.containerizers}) can run this task: {needed}"
@@ -352,7 +356,7 @@ class Containers:
         has_volumes = any(map(is_volume, executor.resources()))
         if has_volumes:
             await asyncio.to_thread(stranded_data.deliver, self._flags.work_dir, list(executor.resources()))
-        if has_volumes and executor.user and not in_docker(executor.info.container):
+        if has_volumes and executor.user and not runs_in_docker(executor.info.container):
             ids = [ids_of(user) for user in users if user]
             await asyncio.to_thread(give_volumes, self._flags.work_dir, executor.resources(), ids)
         self._link_volumes(executor)
@@ -366,19 +370,21 @@ class Containers:
             agent_id=self.agent.info.id.value,
             hostname=address.hostname,
             tokens=self._tokens,
-            tls_file=tls_file(self._flags.work_dir),
+            tls_file=get_tls_file_path(self._flags.work_dir),
         )
         grace = self._flags.executor_shutdown_grace_period
         timeouts = (grace, self._flags.recovery_timeout, self._flags.executor_reregistration_timeout)
-        environment = executor_environment(self._inherited, agent_address, framework, executor, *timeouts, self._shared)
-        share_authorities(environment, executor, self._flags.sandbox_directory)
+        environment = make_executor_environment(
+            self._inherited, agent_address, framework, executor, *timeouts, self._shared_variables
+        )
+        copy_cas_into_sandbox(environment, executor, self._flags.sandbox_directory)
 
         if executor.info.command and executor.info.command.uris:
             destination = Destination(executor.container_id, executor.directory, executor.user)
             await self._fetch(executor.info.command.uris, destination)
 
         if self._docker:
-            self._docker.images.note(framework)
+            self._docker.images.remember_framework(framework)
         if self._flags.check_task_ports:
             await self.withholding.require_free_ports(executor)
         await containerizer.launch(executor, environment)
@@ -388,7 +394,7 @@ class Containers:
         if uris:
             # The id of a nested container begins with that of its executor's container.
             owners = self.agent.registry.find_container(to.container_id.partition(".")[0])
-            async with self._fetch_shares.turn(owner_of(owners[1]) if owners else ""):
+            async with self._fetch_shares.take_slot(owner_of(owners[1]) if owners else ""):
                 await self.fetcher.fetch(uris, to)
 
     def _link_volumes(self, executor: ExecutorRecord) -> None:
@@ -399,7 +405,7 @@ class Containers:
         if self._flags.close_volumes:
             for volume in filter(Path.is_dir, volume_paths(self._flags.work_dir, executor.resources())):
                 close_volume(volume)
-        if not in_docker(executor.info.container):
+        if not runs_in_docker(executor.info.container):
             link = partial(link_volumes, self._flags.work_dir, executor.directory)
             for user in dict.fromkeys((executor.user, *map(executor.user_of, executor.tasks()))):
                 link(executor.info.resources, user)
@@ -408,10 +414,10 @@ class Containers:
 
     # Events of containers, which are passed to the agent
 
-    def _spawned(self, container_id: str, pid: int) -> None:
+    def _on_spawned(self, container_id: str, pid: int) -> None:
         self.agent.container_launched(container_id, pid)
 
-    def _limited(self, container_id: str, ending: Ending) -> None:
+    def _on_limit_exceeded(self, container_id: str, ending: Ending) -> None:
         """Destroy a container that has exceeded a resource limit, and remember the reason for its tasks' status."""
         if owners := self.agent.registry.find_container(container_id):
             log.info("Destroying container %s: %s", container_id, ending.message)
@@ -419,15 +425,15 @@ class Containers:
             executor.ending = ending
             self.destroy(executor)
 
-    def _exited(self, container_id: str, status: int) -> None:
-        start_one_off(self._end(container_id, status))
+    def _on_exited(self, container_id: str, status: int) -> None:
+        start_one_off(self._finish_container(container_id, status))
 
-    async def _end(self, container_id: str, status: int) -> None:
+    async def _finish_container(self, container_id: str, status: int) -> None:
         """Clean up after a container that has stopped, and then report its exit to the agent."""
         self.nested.forget_within(container_id)
         if owners := self.agent.registry.find_container(container_id):
             _, executor = owners
-            executor.ending = executor.ending or self.limitation(executor)
+            executor.ending = executor.ending or self.find_exceeded_limit(executor)
             await self._clean_up(executor)
             with skip_on_failure(log, f"note the end of container {container_id} in its sandbox"):
                 mark_ended(executor.directory)
@@ -439,7 +445,7 @@ class Containers:
         """Remove what is left of a container. A failure is only logged, because its exit must still be reported."""
         if self.docker_sessions:
             self.docker_sessions.forget_within(executor.container_id)
-        if containerizer := self._of(executor):
+        if containerizer := self._find_containerizer(executor):
             with skip_on_failure(log, f"clean up container {executor.container_id}"):
                 await containerizer.clean_up(executor.container_id)
         with skip_on_failure(log, f"remove the secrets of container {executor.container_id}"):
@@ -454,10 +460,10 @@ def _create_sandbox(executor: ExecutorRecord) -> None:
     # be able to follow the whole path.
     fetches_as_user = bool(command and command.uris) and executor.user not in (None, "root")
     create_sandbox(
-        executor.directory, executor.user, shielded=in_docker(executor.info.container) and not fetches_as_user
+        executor.directory, executor.user, shielded=runs_in_docker(executor.info.container) and not fetches_as_user
     )
 
     users = {user for task in executor.tasks() if (user := executor.user_of(task))} - {"root"}
     if executor.is_built_in and executor.user == "root" and len(users) == 1:
         # The tasks' user must pass through the executor's sandbox to reach the sandboxes and volumes of a pod.
-        let_in(executor.directory, *users)
+        grant_group_access(executor.directory, *users)

@@ -19,10 +19,14 @@ from msgspec.structs import replace
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import capacity, events
-from mesosctl.runtime.agent.admission import missing_volume, refusal, unauthorized
+from mesosctl.runtime.agent.admission import (
+    reject_if_executor_unavailable,
+    reject_if_unauthorized,
+    reject_if_volume_unusable,
+)
 from mesosctl.runtime.agent.adopted import UNKNOWN_STATUS
 from mesosctl.runtime.agent.checkpoint import CheckpointWriter, NoStore, Store
-from mesosctl.runtime.agent.command_task import command_executor
+from mesosctl.runtime.agent.command_task import make_command_executor
 from mesosctl.runtime.agent.effects import AgentEffects
 from mesosctl.runtime.agent.host_shutdown import NOT_STARTED, HostShutdown
 from mesosctl.runtime.agent.records import (
@@ -33,7 +37,7 @@ from mesosctl.runtime.agent.records import (
     FrameworkRecord,
     UnusableVolume,
 )
-from mesosctl.runtime.agent.recovery import RecoveredState, restore
+from mesosctl.runtime.agent.recovery import RecoveredState, restore_registry
 from mesosctl.runtime.agent.task_registry import TaskRegistry
 from mesosctl.runtime.agent.volumes import is_volume, volume_key, without_volumes
 from mesosctl.runtime.agent_protocol import TERMINAL
@@ -46,13 +50,13 @@ from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
 from mesosctl.runtime.protocol.containers import ContainerInfo, KillPolicy
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState, TaskStatus
-from mesosctl.runtime.resources import Resources, covering, unclaimed
+from mesosctl.runtime.resources import Resources, enlarge_to_cover, strip_claims
 from mesosctl.runtime.version import VERSION
 
 log = logging.getLogger(__name__)
 
 Reason = TaskStatus.Reason
-_CERTIFICATE_SECONDS = 600.0
+_CERTIFICATE_CHECK_SECONDS = 600.0
 """How often the agent checks whether its out-of-date certificate has become valid."""
 _Capability = AgentInfo.Capability
 CAPABILITIES = (
@@ -95,19 +99,19 @@ class Agent:
         self, info: AgentInfo, settings: Settings, clock: Clock, effects: AgentEffects, store: Store | None = None
     ) -> None:
         self.info = info
-        self.real_resources = Resources.of(info.resources)
+        self.real_resources = Resources.from_messages(info.resources)
         """What the agent really has, by its flags and its machine.
 
         `info` claims more for as long as tasks and reservations hold more (see `capacity.py`).
         """
         self.master: MasterInfo | None = None
         """Set while the agent is registered."""
-        self._informed: str | None = None
+        self._history_sent_to: str | None = None
         """The id of the last master that was sent this agent's finished tasks."""
 
         self._checkpoint = CheckpointWriter(store or NoStore())
         self.registry = TaskRegistry(
-            clock, self._forward, settings.ip, settings.max_completed_executors, self._checkpoint
+            clock, self._forward_status, settings.ip, settings.max_completed_executors, self._checkpoint
         )
 
         self.checkpointed: tuple[Resource, ...] = ()
@@ -132,7 +136,7 @@ class Agent:
 
     # The master
 
-    def registration(self) -> agent_protocol.Register:
+    def make_registration(self) -> agent_protocol.Register:
         """Return the next Register message, which lists the agent's tasks, executors, frameworks and reservations.
 
         Frameworks that are being shut down are left out. Each call counts as a new attempt to register.
@@ -169,7 +173,7 @@ class Agent:
             ),
         )
 
-    def registered(self, agent_id: AgentID, master: MasterInfo) -> None:
+    def on_registered(self, agent_id: AgentID, master: MasterInfo) -> None:
         """Take the id that the master has assigned, and resume sending status updates.
 
         A master that is new to this agent also gets its finished tasks. Raises OSError if the id cannot be
@@ -177,27 +181,27 @@ class Agent:
         """
         self.info = replace(self.info, id=agent_id)
         self.registry.agent_id = agent_id
-        self._checkpoint.agent(self.info)
+        self._checkpoint.write_agent(self.info)
 
         self.master = master
         self.registry.updates.resume()
-        if master.id != self._informed:
-            self._informed = master.id
-            for message in self.registry.history():
-                self._effects.to_master(message)
+        if master.id != self._history_sent_to:
+            self._history_sent_to = master.id
+            for message in self.registry.make_history_messages():
+                self._effects.send_to_master(message)
 
-    def disconnected(self) -> None:
+    def on_disconnected(self) -> None:
         self.master = None
         self.registry.updates.pause()
 
-    def from_master(self, message: agent_protocol.ToAgent) -> None:
+    def handle_master_message(self, message: agent_protocol.ToAgent) -> None:
         """Handle a message from the master.
 
         Registered, Refused and Ping concern the connection itself, and are handled in `master_link.py`.
         """
         match message:
             case agent_protocol.RunTasks():
-                self._run(message)
+                self._run_tasks(message)
             case agent_protocol.KillTask():
                 self._kill(message.framework_id, message.task_id, message.kill_policy)
             case agent_protocol.Acknowledge():
@@ -213,7 +217,7 @@ class Agent:
                 self._change_resources(message.resources)
             case agent_protocol.UpdateFramework():
                 if message.framework.id and message.framework.id.value in self.registry.frameworks:
-                    self.registry.framework(message.framework)
+                    self.registry.add_or_update_framework(message.framework)
                     self.registry.updates.repeat(message.framework.id)
             case _:
                 log.warning("Ignoring an unexpected %s from the master", type(message).__name__)
@@ -229,11 +233,11 @@ class Agent:
 
         failed = {volume_key(item.volume) for item in unusable} - set(map(volume_key, filter(is_volume, before)))
         stored = without_volumes(resources, failed)
-        self._checkpoint.resources(stored)
+        self._checkpoint.write_resources(stored)
         self.checkpointed, self._stored, self.set_aside = resources, stored, unusable
         self._effects.keep_volumes(before, stored)
 
-        if not Resources.of(self.info.resources).contains(unclaimed(Resources.of(resources))):
+        if not Resources.from_messages(self.info.resources).contains(strip_claims(Resources.from_messages(resources))):
             # The master made a reservation just before this agent was restarted with fewer resources.
             self._claim_held()
 
@@ -242,22 +246,22 @@ class Agent:
 
         Returns whether `info` has changed, in which case the agent must register again.
         """
-        claimed = Resources.of(self.info.resources)
+        claimed = Resources.from_messages(self.info.resources)
         if claimed == self.real_resources:
             return False
         self._claim_held()
-        return Resources.of(self.info.resources) != claimed
+        return Resources.from_messages(self.info.resources) != claimed
 
     def _claim_held(self) -> None:
         """Set the resources in `info` to the real ones, enlarged to cover what tasks and reservations hold."""
-        held = capacity.held(self.checkpointed, (executor for _, executor in self.registry.executors()))
-        claimed = covering(self.real_resources, held)
-        if claimed != Resources.of(self.info.resources):
-            self.info = replace(self.info, resources=claimed.messages())
-            for shortfall in capacity.shortfalls(self.real_resources, claimed):
+        held = capacity.sum_held_resources(self.checkpointed, (executor for _, executor in self.registry.executors()))
+        claimed = enlarge_to_cover(self.real_resources, held)
+        if claimed != Resources.from_messages(self.info.resources):
+            self.info = replace(self.info, resources=claimed.to_messages())
+            for shortfall in capacity.find_shortfalls(self.real_resources, claimed):
                 log.warning("Not enough %s: %s", shortfall.id, shortfall.reason)
 
-    def _missing_volume(self, info: ExecutorInfo, tasks: tuple[TaskInfo, ...]) -> tuple[TaskState, Ending] | None:
+    def _check_volumes(self, info: ExecutorInfo, tasks: tuple[TaskInfo, ...]) -> tuple[TaskState, Ending] | None:
         """Return the state and reason with which to reject tasks that need an unusable volume, or None.
 
         Before it rejects them, the agent tries once more to create the volume.
@@ -265,20 +269,20 @@ class Agent:
         if not self.set_aside:
             return None
         resources = [*info.resources, *(resource for task in tasks for resource in task.resources)]
-        if missing_volume(resources, self.set_aside):
+        if reject_if_volume_unusable(resources, self.set_aside):
             self._change_resources(self.checkpointed)
-        return missing_volume(resources, self.set_aside)
+        return reject_if_volume_unusable(resources, self.set_aside)
 
-    def _run(self, message: agent_protocol.RunTasks) -> None:
-        framework = self.registry.framework(message.framework)
+    def _run_tasks(self, message: agent_protocol.RunTasks) -> None:
+        framework = self.registry.add_or_update_framework(message.framework)
         if message.group:
-            self._run_on(framework, message.executor, message.tasks, message)
+            self._run_on_executor(framework, message.executor, message.tasks, message)
         else:
             for task in message.tasks:
-                self._run_on(framework, message.executor or task.executor, (task,), message)
+                self._run_on_executor(framework, message.executor or task.executor, (task,), message)
         self.registry.retire_framework_if_idle(framework)
 
-    def _run_on(
+    def _run_on_executor(
         self,
         framework: FrameworkRecord,
         info: ExecutorInfo | None,
@@ -290,30 +294,34 @@ class Agent:
         `info` is None for a task that needs the built-in command executor. If the tasks cannot run, each gets a
         terminal status instead.
         """
-        executor_info = replace(info or command_executor(framework.info_id, tasks[0]), framework_id=framework.info_id)
+        executor_info = replace(
+            info or make_command_executor(framework.info_id, tasks[0]), framework_id=framework.info_id
+        )
         executor = framework.executors.get(executor_info.executor_id.value)
 
         expected = info is not None and not run.launches_executor
-        forbidden = unauthorized(framework.info, tasks, self._settings.acls, group=run.group)
-        rejection = forbidden or refusal(framework, executor, executor_info, tasks, expected=expected)
+        forbidden = reject_if_unauthorized(framework.info, tasks, self._settings.acls, group=run.group)
+        rejection = forbidden or reject_if_executor_unavailable(
+            framework, executor, executor_info, tasks, expected=expected
+        )
         if self.host_shutdown.has_begun:
             rejection = framework.dropped_state, NOT_STARTED
 
-        if rejection := rejection or self._missing_volume(executor_info, tasks):
+        if rejection := rejection or self._check_volumes(executor_info, tasks):
             for task in tasks:
                 self.registry.report_rejected(framework, task, executor_info, *rejection)
             # The master has counted the resources of an executor that will never start. Let it release them.
             if info and run.launches_executor and (not executor or executor.state is ExecutorState.TERMINATED):
-                self._effects.to_master(
+                self._effects.send_to_master(
                     agent_protocol.ExecutorExited(framework.info_id, executor_info.executor_id, UNKNOWN_STATUS)
                 )
         elif executor:
             self._enqueue(framework, executor, tasks, group=run.group)
-            self._effects.show_volumes(executor)
+            self._effects.link_task_volumes(executor)
             if executor.state is ExecutorState.RUNNING:
-                self._deliver(executor)
+                self._deliver_queued_tasks(executor)
         else:
-            executor = self._new_executor(framework, executor_info, is_command=info is None)
+            executor = self._make_executor_record(framework, executor_info, is_command=info is None)
             self.registry.add_executor(framework, executor)
             self._enqueue(framework, executor, tasks, group=run.group)
             self._launch(framework, executor)
@@ -323,9 +331,11 @@ class Agent:
     ) -> None:
         executor.enqueue(tasks, group=group)
         for task in tasks:
-            self._checkpoint.task(framework, executor, task)
+            self._checkpoint.write_task(framework, executor, task)
 
-    def _new_executor(self, framework: FrameworkRecord, info: ExecutorInfo, *, is_command: bool) -> ExecutorRecord:
+    def _make_executor_record(
+        self, framework: FrameworkRecord, info: ExecutorInfo, *, is_command: bool
+    ) -> ExecutorRecord:
         """Return the record for a new executor, with a fresh container id, its sandbox and the user to run it as."""
         assert self.info.id is not None
         container_id = str(uuid.uuid4())
@@ -340,7 +350,7 @@ class Agent:
         return ExecutorRecord(
             info=info,
             container_id=container_id,
-            directory=self._effects.sandbox(self.info.id, framework.id, info.executor_id.value, container_id),
+            directory=self._effects.get_sandbox_path(self.info.id, framework.id, info.executor_id.value, container_id),
             user=user if self._settings.switch_user else None,
             is_command=is_command,
             launched_at=self._clock.now(),
@@ -353,19 +363,23 @@ class Agent:
         executor.timer = self._clock.after(seconds, lambda: self._registration_timed_out(executor))
         self._effects.launch(framework.info, executor)
 
-    def _deliver(self, executor: ExecutorRecord) -> None:
+    def _deliver_queued_tasks(self, executor: ExecutorRecord) -> None:
         """Raise the limits of a subscribed executor's container for its queued tasks, and send the tasks to it."""
-        self._effects.hold(executor)
+        self._effects.update_limits(executor)
         for tasks, is_group in executor.dequeue():
-            event = events.launch_group(task.info for task in tasks) if is_group else events.launch(tasks[0].info)
-            self._effects.to_executor(executor.container_id, event)
+            event = (
+                events.make_launch_group_event(task.info for task in tasks)
+                if is_group
+                else events.make_launch_event(tasks[0].info)
+            )
+            self._effects.send_to_executor(executor.container_id, event)
 
     def _deliver_message(self, message: agent_protocol.SchedulerMessage) -> None:
         """Pass a scheduler's message on to its executor. The message is dropped if the executor is not running."""
         recipient = self.registry.find(message.framework_id, message.executor_id)
         if recipient and recipient[1].state is ExecutorState.RUNNING:
             self.registry.counters["valid_framework_messages"] += 1
-            self._effects.to_executor(recipient[1].container_id, events.message(message.data))
+            self._effects.send_to_executor(recipient[1].container_id, events.make_message_event(message.data))
         else:
             self.registry.counters["invalid_framework_messages"] += 1
 
@@ -378,7 +392,7 @@ class Agent:
 
         framework, executor = owners
         if executor.state is ExecutorState.RUNNING:
-            self._effects.to_executor(executor.container_id, events.kill(task_id, kill_policy))
+            self._effects.send_to_executor(executor.container_id, events.make_kill_event(task_id, kill_policy))
         elif executor.state is ExecutorState.REGISTERING:
             ending = Ending(Reason.REASON_TASK_KILLED_DURING_LAUNCH, "Killed before delivery to the executor")
             for task in executor.unqueue(task_id.value):
@@ -392,7 +406,7 @@ class Agent:
         An executor that has not subscribed yet is destroyed at once.
         """
         if executor.state is ExecutorState.RUNNING:
-            self._effects.to_executor(executor.container_id, events.shutdown())
+            self._effects.send_to_executor(executor.container_id, events.make_shutdown_event())
             grace = executor.info.shutdown_grace_period
             seconds = grace.nanoseconds / 1e9 if grace else self._settings.shutdown_grace_period
             executor.state = ExecutorState.TERMINATING
@@ -417,50 +431,54 @@ class Agent:
             self._shutdown(executor)
             self.registry.retire_if_done(framework, executor)
 
-    def _forward(self, framework_id: FrameworkID, status: TaskStatus, latest: TaskStatus) -> None:
+    def _forward_status(self, framework_id: FrameworkID, status: TaskStatus, latest: TaskStatus) -> None:
         """Send a status update to the master, together with the task's latest status if that is a newer one."""
         newest = latest if latest is not status else None
-        self._effects.to_master(agent_protocol.StatusUpdate(framework_id, status, newest))
+        self._effects.send_to_master(agent_protocol.StatusUpdate(framework_id, status, newest))
 
     # Executors
 
-    def located(self, framework: FrameworkRecord, executor: ExecutorRecord, address: ExecutorAddress) -> None:
+    def record_executor_address(
+        self, framework: FrameworkRecord, executor: ExecutorRecord, address: ExecutorAddress
+    ) -> None:
         """Checkpoint the address of an executor that uses libmesos' driver, so that a restarted agent can find it."""
         if executor.address != address:
             executor.address = address
-            self._checkpoint.address(framework, executor, address)
+            self._checkpoint.write_executor_address(framework, executor, address)
 
-    def subscribed(self, framework: FrameworkRecord, executor: ExecutorRecord, subscribe: api.Call.Subscribe) -> None:
+    def on_executor_subscribed(
+        self, framework: FrameworkRecord, executor: ExecutorRecord, subscribe: api.Call.Subscribe
+    ) -> None:
         """Accept an executor that subscribes, for the first time or again, and send it its queued tasks.
 
         The status updates that it could not deliver earlier are handled, and tasks that never reached it are ended. An
         executor that is already meant to stop is told to shut down instead.
         """
         if framework.terminating or executor.state in (ExecutorState.TERMINATING, ExecutorState.TERMINATED):
-            self._effects.to_executor(executor.container_id, events.shutdown())
+            self._effects.send_to_executor(executor.container_id, events.make_shutdown_event())
             return
 
         executor.state = ExecutorState.RUNNING
         executor.stop_timer()
         container_id = ContainerID(executor.container_id)
-        self._effects.to_executor(
-            executor.container_id, events.subscribed(executor.info, framework.info, self.info, container_id)
+        self._effects.send_to_executor(
+            executor.container_id, events.make_subscribed_event(executor.info, framework.info, self.info, container_id)
         )
 
         # Catch up on what was lost while the executor was disconnected.
         for update in subscribe.unacknowledged_updates:
-            self.update(framework, executor, update.status)
+            self.handle_status_update(framework, executor, update.status)
         known = {task.task_id.value for task in subscribe.unacknowledged_tasks}
         message = "Task launched while the executor was disconnected"
-        if self.registry.drop(framework, executor, known, message) and executor.is_command:
+        if self.registry.drop_undelivered_tasks(framework, executor, known, message) and executor.is_command:
             # A command executor has only one task, so it has nothing left to do.
             self._shutdown(executor)
 
-        self._deliver(executor)
+        self._deliver_queued_tasks(executor)
         self.missing.discard(executor.container_id)
-        self.host_shutdown.subscribed(executor)
+        self.host_shutdown.on_executor_subscribed(executor)
 
-    def update(self, framework: FrameworkRecord, executor: ExecutorRecord, status: TaskStatus) -> None:
+    def handle_status_update(self, framework: FrameworkRecord, executor: ExecutorRecord, status: TaskStatus) -> None:
         """Record a validated status update from an executor. It is acknowledged even if it is ignored."""
         task = executor.find(status.task_id.value)
         if task is None or framework.terminating:
@@ -469,18 +487,20 @@ class Agent:
         else:
             self.registry.counters["valid_status_updates"] += 1
             # If the container has exceeded a limit, report that as the reason for the failure.
-            if status.state is TaskState.TASK_FAILED and (ending := self._effects.limitation(executor)):
+            if status.state is TaskState.TASK_FAILED and (ending := self._effects.find_exceeded_limit(executor)):
                 status = replace(status, reason=ending.reason, message=ending.message, limitation=ending.limitation)
-            self.registry.record(framework, executor, task, status)
+            self.registry.record_status(framework, executor, task, status)
             if status.state in TERMINAL and not executor.is_command:
-                self._effects.hold(executor)
-                self.host_shutdown.task_ended(executor)
+                self._effects.update_limits(executor)
+                self.host_shutdown.on_task_ended(executor)
 
         assert status.uuid is not None
-        self._effects.to_executor(executor.container_id, events.acknowledged(status.task_id, status.uuid))
+        self._effects.send_to_executor(
+            executor.container_id, events.make_acknowledged_event(status.task_id, status.uuid)
+        )
 
-    def message(self, framework: FrameworkRecord, executor: ExecutorRecord, data: bytes) -> None:
-        self._effects.to_master(agent_protocol.ExecutorMessage(framework.info_id, executor.info.executor_id, data))
+    def forward_executor_message(self, framework: FrameworkRecord, executor: ExecutorRecord, data: bytes) -> None:
+        self._effects.send_to_master(agent_protocol.ExecutorMessage(framework.info_id, executor.info.executor_id, data))
 
     # Recovery
 
@@ -493,10 +513,10 @@ class Agent:
         self.set_aside = self._effects.prepare_volumes(recovered.resources, recovered.resources)
         self.starts = recovered.starts
         if recovered.info is not None:
-            self._recover_identity(recovered)
+            self._recover_executors(recovered)
         self._claim_held()
 
-    def _recover_identity(self, recovered: RecoveredState) -> None:
+    def _recover_executors(self, recovered: RecoveredState) -> None:
         """Take over the id of the previous agent process, and its executors and tasks.
 
         Executors that may still be running are adopted. The others count as exited: all of them after a reboot of the
@@ -504,11 +524,11 @@ class Agent:
         """
         assert recovered.info is not None
         assert recovered.info.id is not None
-        self.info, self.real_resources = recovered.info, Resources.of(recovered.info.resources)
+        self.info, self.real_resources = recovered.info, Resources.from_messages(recovered.info.resources)
         self.registry.agent_id = recovered.info.id
-        self._checkpoint.agent(self.info)
+        self._checkpoint.write_agent(self.info)
 
-        executors = restore(self.registry, recovered)
+        executors = restore_registry(self.registry, recovered)
         log.info("Recovering as agent %s, with %d executors", recovered.info.id.value, len(executors))
 
         for framework, executor in executors:
@@ -517,10 +537,12 @@ class Agent:
             if recovered.rebooted:
                 for task in list(executor.tasks()):
                     self.registry.end_task(framework, executor, task, framework.gone_state, _REBOOTED)
-                self._ended(framework, executor, status=UNKNOWN_STATUS)
+                self._handle_executor_exit(framework, executor, status=UNKNOWN_STATUS)
             elif executor.pid is None:
-                self.registry.drop(framework, executor, set(), "The agent exited before the executor was started")
-                self._ended(framework, executor, status=UNKNOWN_STATUS)
+                self.registry.drop_undelivered_tasks(
+                    framework, executor, set(), "The agent exited before the executor was started"
+                )
+                self._handle_executor_exit(framework, executor, status=UNKNOWN_STATUS)
             else:
                 self._effects.adopt(executor)
 
@@ -529,21 +551,21 @@ class Agent:
     def container_launched(self, container_id: str, pid: int) -> None:
         if owners := self.registry.find_container(container_id):
             owners[1].pid = pid
-            self._checkpoint.forked(*owners, pid)
+            self._checkpoint.write_forked_pid(*owners, pid)
 
     def container_failed(self, container_id: str, message: str, labels: Labels | None = None) -> None:
         """Fail the tasks of a container that could not be launched. `labels` are added to their statuses."""
         if owners := self.registry.find_container(container_id):
             self.registry.counters["container_launch_errors"] += 1
             owners[1].ending = Ending(Reason.REASON_CONTAINER_LAUNCH_FAILED, message, labels=labels)
-            self._ended(*owners, status=1 << 8)
+            self._handle_executor_exit(*owners, status=1 << 8)
 
     def container_exited(self, container_id: str, status: int) -> None:
         """Handle a container whose last process has exited. `status` is that of waitpid(2)."""
         if owners := self.registry.find_container(container_id):
-            self._ended(*owners, status=status)
+            self._handle_executor_exit(*owners, status=status)
 
-    def _ended(self, framework: FrameworkRecord, executor: ExecutorRecord, status: int) -> None:
+    def _handle_executor_exit(self, framework: FrameworkRecord, executor: ExecutorRecord, status: int) -> None:
         """Mark an executor as terminated, fail the tasks that it still had, and tell the master."""
         executor.stop_timer()
         self.missing.discard(executor.container_id)
@@ -555,7 +577,7 @@ class Agent:
             for task in list(executor.tasks()):
                 self.registry.end_task(framework, executor, task, TaskState.TASK_FAILED, ending)
             if not executor.is_command:
-                self._effects.to_master(
+                self._effects.send_to_master(
                     agent_protocol.ExecutorExited(framework.info_id, executor.info.executor_id, status)
                 )
 
@@ -582,9 +604,9 @@ class Agent:
             log.warning("Executor %s keeps running without this agent, whose certificate is out of date", executor.id)
             # Stop waiting for the executor, or the master would consider its tasks unreachable.
             self.missing.remove(executor.container_id)
-        executor.timer = self._clock.after(_CERTIFICATE_SECONDS, partial(self._look_at_certificate, executor))
+        executor.timer = self._clock.after(_CERTIFICATE_CHECK_SECONDS, partial(self._recheck_certificate, executor))
 
-    def _look_at_certificate(self, executor: ExecutorRecord) -> None:
+    def _recheck_certificate(self, executor: ExecutorRecord) -> None:
         """Check the certificate again, and once it is valid, give the executor its full time to subscribe.
 
         The certificate can become valid without a restart if somebody corrects the host's clock.

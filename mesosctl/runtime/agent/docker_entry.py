@@ -10,7 +10,7 @@ from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.agent.secret_files import is_secret
 from mesosctl.runtime.agent.volumes import is_volume
 from mesosctl.runtime.container_rights import is_harmless, is_root_inside, stays_in_sandbox
-from mesosctl.runtime.docker.create import docker_info
+from mesosctl.runtime.docker.create import get_docker_info
 from mesosctl.runtime.process.user import is_root
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.resources import Volume
@@ -25,14 +25,14 @@ def reaches_host_as_root(executor: ExecutorRecord) -> bool:
     """
     container = executor.info.container
     assert container is not None
-    docker = docker_info(container)
+    docker = get_docker_info(container)
     parameters = [(parameter.key, parameter.value) for parameter in docker.parameters]
 
     if docker.privileged or not all(key == "user" or is_harmless(key, value) for key, value in parameters):
         return True
 
     mounts = [volume for volume in container.volumes if (volume.host_path or volume.source) and not is_secret(volume)]
-    if not all(map(_is_own, mounts)):
+    if not all(map(_is_within_sandbox, mounts)):
         return True
 
     if not mounts and not _shares_with_host(executor, docker):
@@ -51,7 +51,7 @@ def _shares_with_host(executor: ExecutorRecord, docker: ContainerInfo.DockerInfo
     )
 
 
-def _is_own(mount: Volume) -> bool:
+def _is_within_sandbox(mount: Volume) -> bool:
     if mount.source:
         return mount.source.type is Volume.Source.Type.SANDBOX_PATH
     return stays_in_sandbox(mount.host_path or "")
@@ -63,13 +63,13 @@ def _has_unprivileged_user(executor: ExecutorRecord, container: ContainerInfo, p
     `parameter_users` are the users in Docker's option `user`, which overrides the user of the task.
     """
     if parameter_users:
-        return all(map(_is_other_than_root, parameter_users))
+        return all(map(_is_nonzero_uid, parameter_users))
     if container.type is ContainerInfo.Type.MESOS:
         return not is_root(executor.user)
     user = executor.info.command.user if executor.info.command else None
-    return not is_root(user) or _is_other_than_root((user or "").partition(":")[0])
+    return not is_root(user) or _is_nonzero_uid((user or "").partition(":")[0])
 
 
-def _is_other_than_root(user: str) -> bool:
+def _is_nonzero_uid(user: str) -> bool:
     """Check whether a user is given as a number other than 0. A name proves nothing, because the image defines it."""
     return user.isdecimal() and int(user) != 0

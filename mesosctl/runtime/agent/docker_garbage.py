@@ -29,7 +29,7 @@ log = logging.getLogger(__name__)
 
 _DEFAULT_ROOT = Path("/var/lib/docker")
 _CONTAINERD_ROOT, _CONTAINERD_CONFIGURATION = Path("/var/lib/containerd"), Path("/etc/containerd/config.toml")
-_ANONYMOUS = re.compile("[0-9a-f]{64}")
+_ANONYMOUS_VOLUME_NAME = re.compile("[0-9a-f]{64}")
 """Matches the name that Docker generates for an anonymous volume."""
 _SMALLEST_FILE = 4096
 """The least space that a file takes up, in bytes. It is used to estimate the inodes of an image."""
@@ -64,17 +64,17 @@ class DockerGarbage:
         """`_root` holds volumes and logs. `image_store` holds images, and the writable layers of containers."""
         self._known_until = -math.inf
 
-    async def places(self) -> tuple[Path, ...]:
+    async def list_places(self) -> tuple[Path, ...]:
         """Return the engine's data directories. They are cached, and are Docker's defaults until the engine answers."""
         if self._monotonic() >= self._known_until:
             self._known_until = self._monotonic() + _RETRY_SECONDS
             with suppress(OSError):
-                async with _answering(_INFO_SECONDS):
-                    self._root, self.image_store = _directories(await self._engine.info())
+                async with _engine_timeout(_INFO_SECONDS):
+                    self._root, self.image_store = _find_engine_directories(await self._engine.info())
                 self._known_until = self._monotonic() + _ASK_AGAIN_SECONDS
         return self._root, self.image_store
 
-    async def garbage(self, kind: Kind) -> list[Garbage]:
+    async def list_garbage(self, kind: Kind) -> list[Garbage]:
         """Return the containers or images of this kind that could be deleted.
 
         If the engine does not answer, return one placeholder that cannot be removed. It makes the collector wait
@@ -83,29 +83,31 @@ class DockerGarbage:
         if kind not in (Kind.CONTAINER, Kind.IMAGE, Kind.CONTAINER_WITH_DATA):
             return []
         try:
-            async with _answering(_ANSWER_SECONDS):
-                return await (self._unused_images() if kind is Kind.IMAGE else self._finished_containers(kind))
+            async with _engine_timeout(_ANSWER_SECONDS):
+                return await (
+                    self._list_unused_images() if kind is Kind.IMAGE else self._list_finished_containers(kind)
+                )
         except OSError as error:
             log.warning("Cannot look for garbage: %s", error)
             return [Garbage(kind, "unknown", (self._root, self.image_store), None)]
 
-    async def _unused_images(self) -> list[Garbage]:
-        unneeded, undecided = await self._images.dispensable()
+    async def _list_unused_images(self) -> list[Garbage]:
+        unneeded, undecided = await self._images.find_dispensable()
         return [
             *(Garbage(Kind.IMAGE, id, (self.image_store,), partial(self._remove_image, id)) for id in unneeded),
             *(Garbage(Kind.IMAGE, id, (self.image_store,), None) for id in undecided),
         ]
 
     async def _remove_image(self, id: str) -> None:
-        async with _answering(_REMOVAL_SECONDS):
+        async with _engine_timeout(_REMOVAL_SECONDS):
             await self._images.remove_early(id, lambda: set(self._live().values()))
 
-    async def _finished_containers(self, kind: Kind) -> list[Garbage]:
+    async def _list_finished_containers(self, kind: Kind) -> list[Garbage]:
         """Return this agent's exited containers of the given kind, oldest first.
 
         A container is of the kind CONTAINER_WITH_DATA if one of its anonymous volumes is not empty.
         """
-        containers = await self._engine.labelled(f"{LABEL_AGENT}={self._work_dir}")
+        containers = await self._engine.list_containers_with_label(f"{LABEL_AGENT}={self._work_dir}")
         live = self._live()
 
         finished = []
@@ -114,29 +116,32 @@ class DockerGarbage:
             if container.state not in ("exited", "dead") or name.removeprefix(NAME_PREFIX) in live:
                 continue
 
-            volumes = self._anonymous_volumes(container)
+            volumes = self._find_anonymous_volumes(container)
             container_kind = Kind.CONTAINER_WITH_DATA if any(map(_holds_data, volumes)) else Kind.CONTAINER
             if container_kind is kind:
-                image_bytes = await self._images.bytes_of(container.image_id) if volumes else 0
-                remove, measure = partial(self._remove_container, name), partial(_size, volumes, image_bytes)
+                image_bytes = await self._images.get_removable_bytes(container.image_id) if volumes else 0
+                remove, measure = (
+                    partial(self._remove_container, name),
+                    partial(_estimate_freed_space, volumes, image_bytes),
+                )
                 finished.append(Garbage(kind, name, (self._root, self.image_store), remove, measure))
         return finished
 
-    def _anonymous_volumes(self, container: ContainerSummary) -> list[Path]:
+    def _find_anonymous_volumes(self, container: ContainerSummary) -> list[Path]:
         """Return the directories of a container's anonymous volumes.
 
         They are derived from the names, because the engine's list of containers does not include their paths.
         """
         names = (mount.name for mount in container.mounts if mount.type == "volume")
-        return [self._root / "volumes" / name / "_data" for name in names if _ANONYMOUS.fullmatch(name)]
+        return [self._root / "volumes" / name / "_data" for name in names if _ANONYMOUS_VOLUME_NAME.fullmatch(name)]
 
     async def _remove_container(self, name: str) -> None:
-        async with _answering(_REMOVAL_SECONDS):
+        async with _engine_timeout(_REMOVAL_SECONDS):
             await self._engine.remove(name)
 
 
 @asynccontextmanager
-async def _answering(seconds: float) -> AsyncIterator[None]:
+async def _engine_timeout(seconds: float) -> AsyncIterator[None]:
     """Limit the time for the calls to the engine in this block. A timeout or an EngineError becomes an OSError."""
     try:
         async with asyncio.timeout(seconds):
@@ -147,7 +152,7 @@ async def _answering(seconds: float) -> AsyncIterator[None]:
         raise OSError(f"the Docker engine has not answered for {seconds:.0f} s") from None
 
 
-def _directories(info: EngineInfo) -> tuple[Path, Path]:
+def _find_engine_directories(info: EngineInfo) -> tuple[Path, Path]:
     """Return the engine's root directory, and the directory in which its images are stored.
 
     They differ if the host's containerd stores the images, as in new installations of Docker 29.
@@ -173,7 +178,7 @@ def _holds_data(volume: Path) -> bool:
         return True
 
 
-def _size(volumes: list[Path], image_bytes: int) -> Amount:
+def _estimate_freed_space(volumes: list[Path], image_bytes: int) -> Amount:
     """Return the most that deleting a container can free: its anonymous volumes, and its image.
 
     This is an upper bound, because other containers may use the image too.

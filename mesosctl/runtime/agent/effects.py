@@ -24,17 +24,17 @@ class AgentEffects(Protocol):
     and after a change.
     """
 
-    def to_master(self, message: agent_protocol.FromAgent) -> None: ...
+    def send_to_master(self, message: agent_protocol.FromAgent) -> None: ...
 
-    def to_executor(self, container_id: str, event: api.Event) -> None: ...
+    def send_to_executor(self, container_id: str, event: api.Event) -> None: ...
 
     def launch(self, framework: FrameworkInfo, executor: ExecutorRecord) -> None:
         """Start the executor's container. `Agent.container_launched` or `Agent.container_failed` is called later."""
 
-    def hold(self, executor: ExecutorRecord) -> None:
+    def update_limits(self, executor: ExecutorRecord) -> None:
         """Set the limits of the executor's container to the resources of its current tasks."""
 
-    def limitation(self, executor: ExecutorRecord) -> Ending | None:
+    def find_exceeded_limit(self, executor: ExecutorRecord) -> Ending | None:
         """Return the resource limit that the container has exceeded, or None."""
 
     def destroy(self, executor: ExecutorRecord) -> None:
@@ -58,8 +58,8 @@ class AgentEffects(Protocol):
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         """Move the destroyed volumes to the trash, and fill new volumes with any data that is waiting for them."""
 
-    def show_volumes(self, executor: ExecutorRecord) -> None:
+    def link_task_volumes(self, executor: ExecutorRecord) -> None:
         """Link persistent volumes into the sandbox for tasks that were added after the executor was launched."""
 
-    def sandbox(self, agent_id: AgentID, framework_id: str, executor_id: str, container_id: str) -> str:
+    def get_sandbox_path(self, agent_id: AgentID, framework_id: str, executor_id: str, container_id: str) -> str:
         """Return the path that the sandbox of a container will have."""

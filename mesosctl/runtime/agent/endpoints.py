@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING
 from aiohttp import web
 
 from mesosctl.runtime.agent import views
-from mesosctl.runtime.agent.authorized_view import authorized_view
+from mesosctl.runtime.agent.authorized_view import make_authorized_view
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.executor_api import ExecutorApi
-from mesosctl.runtime.agent.files import app_at, attached_files, needed_for
+from mesosctl.runtime.agent.files import find_app_of_path, find_required_permission, list_attached_files
 from mesosctl.runtime.agent.nested import NestedContainers
 from mesosctl.runtime.agent.operator.api import AgentOperatorApi
 from mesosctl.runtime.agent.operator.context import AgentContext
-from mesosctl.runtime.agent.real_use import real_use
+from mesosctl.runtime.agent.real_use import measure_usage
 from mesosctl.runtime.agent.statistics import SharedUsage, Usage
 from mesosctl.runtime.agent.volume_api import VolumeApi
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
@@ -30,8 +30,8 @@ from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.common_endpoints import common_routes, view_route, with_older_names
 from mesosctl.runtime.http.files import Files
 from mesosctl.runtime.http.log_level import LogLevel
-from mesosctl.runtime.http.pieces import Later, Shared
-from mesosctl.runtime.http.redaction import shown_to
+from mesosctl.runtime.http.pieces import Later, SharedResponses
+from mesosctl.runtime.http.redaction import redact_for_caller
 from mesosctl.runtime.http.system import system_metrics
 from mesosctl.runtime.pages import page_routes
 from mesosctl.runtime.server_address import ServerAddress
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from mesosctl.runtime.agent.nested.docker_sessions import DockerSessions
 
 
-def routes(
+def make_routes(
     agent: Agent,
     api: ExecutorApi,
     nested: NestedContainers,
@@ -59,37 +59,45 @@ def routes(
     containerizers.
     """
     started, running_since = clock.now(), clock.monotonic()
-    shown_flags = flags.shown()
+    shown_flags = flags.format_values()
 
-    async def metrics() -> dict[str, float]:
-        return views.metrics(agent, clock.monotonic() - running_since) | counted() | system_metrics()
+    async def collect_metrics() -> dict[str, float]:
+        return views.collect_agent_metrics(agent, clock.monotonic() - running_since) | counted() | system_metrics()
 
-    def state(request: web.Request) -> object:
+    def serve_state(request: web.Request) -> object:
         permit = permit_of(request)
         flags = shown_flags if permit.allows("view_flags") else None
         return answers.answer(
             ("state", permit.viewer),
-            lambda: shown_to(permit, views.state(authorized_view(agent, permit), address, flags, started, Later)),
+            lambda: redact_for_caller(
+                permit, views.state_view(make_authorized_view(agent, permit), address, flags, started, Later)
+            ),
         )
 
-    def statistics(request: web.Request) -> object:
-        return answers.answer("statistics", lambda: views.monitor(agent, shared_usage))
+    def serve_statistics(request: web.Request) -> object:
+        return answers.answer("statistics", lambda: views.statistics_view(agent, shared_usage))
 
-    def containers(request: web.Request) -> object:
+    def serve_containers(request: web.Request) -> object:
         permit = permit_of(request)
-        return answers.answer(("containers", permit.viewer), lambda: views.containers(agent, shared_usage, permit))
+        return answers.answer(("containers", permit.viewer), lambda: views.containers_view(agent, shared_usage, permit))
 
-    def use(request: web.Request) -> object:
+    def serve_usage(request: web.Request) -> object:
         with_containers = request.query.get("containers") != "false"
-        return real_use(agent, nested, shared_usage, permit_of(request), flags.work_dir, containers=with_containers)
+        return measure_usage(
+            agent, nested, shared_usage, permit_of(request), flags.work_dir, containers=with_containers
+        )
 
     log_path = log_file("mesos-agent", flags.log_dir) if flags.log_dir else None
-    files = Files(lambda: attached_files(agent, log_path), partial(needed_for, agent), partial(app_at, agent))
-    shared_usage, answers = SharedUsage(usage, clock), Shared()
+    files = Files(
+        lambda: list_attached_files(agent, log_path),
+        partial(find_required_permission, agent),
+        partial(find_app_of_path, agent),
+    )
+    shared_usage, answers = SharedUsage(usage, clock), SharedResponses()
     context = AgentContext(
         agent=agent,
         flags=shown_flags,
-        metrics=metrics,
+        metrics=collect_metrics,
         log_level=LogLevel(clock),
         files=files,
         clock=clock,
@@ -104,12 +112,12 @@ def routes(
         *VolumeApi(agent, volumes, flags.gc_disk_headroom).routes(),
         *common_routes(context),
         *page_routes("agent"),
-        view_route("/monitor/usage", use),
+        view_route("/monitor/usage", serve_usage),
         *with_older_names(
             (
-                view_route("/state", state),
-                view_route("/containers", containers),
-                view_route("/monitor/statistics", statistics),
+                view_route("/state", serve_state),
+                view_route("/containers", serve_containers),
+                view_route("/monitor/statistics", serve_statistics),
             ),
             "/state",
             "/monitor/statistics",

@@ -39,15 +39,15 @@ class EngineWatch:
         """Notice when the engine stops, and when it is back. Never returns."""
         while True:
             if self.is_down or not await asyncio.to_thread(_has_listener, self._socket):
-                await self._ask_engine()
+                await self._ping_engine()
             await asyncio.sleep(_WATCH_SECONDS)
 
     async def require_engine(self) -> None:
         """Ping the engine, and raise EngineDown if it does not answer. `is_down` is updated before that."""
-        if problem := await self._ask_engine():
+        if problem := await self._ping_engine():
             raise EngineDown(f"Docker is down on this agent: {problem}")
 
-    async def _ask_engine(self) -> str:
+    async def _ping_engine(self) -> str:
         """Ping the engine, and update `is_down`. Returns what is wrong, or "" if it has answered."""
         problem = ""
         try:

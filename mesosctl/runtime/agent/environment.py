@@ -14,11 +14,11 @@ from pathlib import Path
 
 import msgspec
 
-from mesosctl.runtime.addresses import address_text
+from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.agent.records import ExecutorRecord
-from mesosctl.runtime.agent.tokens import Tokens, agent_process
+from mesosctl.runtime.agent.tokens import Tokens, get_agent_process_name
 from mesosctl.runtime.atomic_files import write_atomically
-from mesosctl.runtime.container_info import in_docker
+from mesosctl.runtime.container_info import runs_in_docker
 from mesosctl.runtime.executor.agent_link import HOSTNAME, TLS_NOW, TOKEN
 from mesosctl.runtime.flags.kinds import format_duration
 from mesosctl.runtime.process.task_process import with_environment
@@ -43,7 +43,7 @@ credential, and is not passed on.
 
 TLS_FILE = "executor-tls.json"
 """The file in the agent's work directory from which running executors read the current TLS variables."""
-AUTHORITIES = ".mesos-ca.pem"
+SANDBOX_CA_FILE = ".mesos-ca.pem"
 """The file in a sandbox to which `copy_cas_into_sandbox` copies the CA certificates."""
 
 
@@ -60,7 +60,7 @@ class AgentAddress(msgspec.Struct, frozen=True):
     """The path of `TLS_FILE`."""
 
 
-def configured_variables(flag: str | None) -> dict[str, str]:
+def parse_configured_variables(flag: str | None) -> dict[str, str]:
     """Parse `--executor_environment_variables`. An invalid value is logged and ignored, so the agent still starts."""
     try:
         return msgspec.json.decode(flag or "{}", type=dict[str, str])
@@ -69,7 +69,7 @@ def configured_variables(flag: str | None) -> dict[str, str]:
         return {}
 
 
-def host_variables(inherited: Mapping[str, str], configured: Mapping[str, str]) -> dict[str, str]:
+def make_host_variables(inherited: Mapping[str, str], configured: Mapping[str, str]) -> dict[str, str]:
     """Return the variables that all executors and tasks on the host start with.
 
     These are the harmless ones of the agent's own environment `inherited`, overridden by those in `configured`.
@@ -78,7 +78,7 @@ def host_variables(inherited: Mapping[str, str], configured: Mapping[str, str]) 
     return {"PATH": os.defpath, **passed, **configured}
 
 
-def executor_environment(
+def make_executor_environment(
     inherited: Mapping[str, str],
     agent: AgentAddress,
     framework: FrameworkInfo,
@@ -96,13 +96,13 @@ def executor_environment(
     """
     # If executors authenticate, the agent's libprocess name in MESOS_SLAVE_PID is a secret that lets a libmesos driver
     # register as this executor. The command executor uses the HTTP API instead, and its task must not learn that name.
-    process = agent_process(None if executor.is_command else agent.tokens, executor.container_id)
+    process = get_agent_process_name(None if executor.is_command else agent.tokens, executor.container_id)
     grace = executor.info.shutdown_grace_period
     grace_seconds = grace.nanoseconds / 1e9 if grace else shutdown_grace_period
     from_agent = {
-        "MESOS_AGENT_ENDPOINT": address_text(agent.ip, agent.port),
+        "MESOS_AGENT_ENDPOINT": format_host_and_port(agent.ip, agent.port),
         "MESOS_SLAVE_ID": agent.agent_id,
-        "MESOS_SLAVE_PID": f"{process}@{address_text(agent.ip, agent.port)}",
+        "MESOS_SLAVE_PID": f"{process}@{format_host_and_port(agent.ip, agent.port)}",
         "MESOS_FRAMEWORK_ID": framework.id.value if framework.id else "",
         "MESOS_EXECUTOR_ID": executor.id,
         "MESOS_DIRECTORY": executor.directory,
@@ -121,12 +121,16 @@ def executor_environment(
             "MESOS_SUBSCRIPTION_BACKOFF_MAX": format_duration(subscription_backoff_max),
         }
     if agent.tokens:
-        from_agent[TOKEN] = agent.tokens.token(from_agent["MESOS_FRAMEWORK_ID"], executor.id, executor.container_id)
+        from_agent[TOKEN] = agent.tokens.issue_token(
+            from_agent["MESOS_FRAMEWORK_ID"], executor.id, executor.container_id
+        )
 
     # A custom executor on the host gets no TLS variables. It may run as a user who cannot read the agent's key, and
     # libmesos' driver would then refuse to start. It needs no TLS either, because the agent recognizes its connections
     # (see `own_executors`).
-    if (executor.is_built_in or in_docker(executor.info.container)) and (variables := executor_variables(inherited)):
+    if (executor.is_built_in or runs_in_docker(executor.info.container)) and (
+        variables := executor_variables(inherited)
+    ):
         from_agent |= {**variables, HOSTNAME: agent.hostname, TLS_NOW: agent.tls_file}
 
     environment = {**user_variables(executor.user, executor.directory), **(shared or {})}
@@ -137,32 +141,32 @@ def executor_environment(
     return environment | from_agent
 
 
-def tls_file(work_dir: str) -> str:
+def get_tls_file_path(work_dir: str) -> str:
     return os.path.abspath(os.path.join(work_dir, TLS_FILE))
 
 
-def write_tls(work_dir: str, inherited: Mapping[str, str]) -> None:
+def write_tls_file(work_dir: str, inherited: Mapping[str, str]) -> None:
     """Write the agent's current TLS variables to `TLS_FILE`. Raises OSError.
 
     Executors that are already running learn from it how to reconnect. Since they were started, TLS may have been turned
     off, or the CAs replaced.
     """
-    path, variables = Path(tls_file(work_dir)), executor_variables(inherited)
+    path, variables = Path(get_tls_file_path(work_dir)), executor_variables(inherited)
     if not variables and not path.exists():
         return  # TLS was never on
     write_atomically(path, msgspec.json.encode(variables), mode=0o644, sync=False, temporary=path.with_suffix(".new"))
 
 
-def share_authorities(environment: dict[str, str], executor: ExecutorRecord, sandbox: str) -> None:
+def copy_cas_into_sandbox(environment: dict[str, str], executor: ExecutorRecord, sandbox: str) -> None:
     """Copy the agent's CA file into the sandbox of a custom executor in Docker, and point `environment` at the copy.
 
     The executor needs the file to verify the agent, but cannot see the original from its container. Other executors are
     left alone. `sandbox` is the sandbox's path inside the container. Raises OSError.
     """
     ca_file = environment.get(CA_FILE)
-    if ca_file and in_docker(executor.info.container) and not executor.is_built_in:
-        descriptor = open_in_sandbox(executor.directory, AUTHORITIES, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+    if ca_file and runs_in_docker(executor.info.container) and not executor.is_built_in:
+        descriptor = open_in_sandbox(executor.directory, SANDBOX_CA_FILE, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
         with os.fdopen(descriptor, "wb") as copy:
             copy.write(Path(ca_file).read_bytes())
             os.fchmod(descriptor, 0o644)
-        environment[CA_FILE] = f"{sandbox}/{AUTHORITIES}"
+        environment[CA_FILE] = f"{sandbox}/{SANDBOX_CA_FILE}"

@@ -13,29 +13,31 @@ from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskGroupInfo, TaskInf
 HEARTBEAT = Event(type=Event.Type.HEARTBEAT)
 
 
-def subscribed(executor: ExecutorInfo, framework: FrameworkInfo, agent: AgentInfo, container_id: ContainerID) -> Event:
+def make_subscribed_event(
+    executor: ExecutorInfo, framework: FrameworkInfo, agent: AgentInfo, container_id: ContainerID
+) -> Event:
     return Event(type=Event.Type.SUBSCRIBED, subscribed=Event.Subscribed(executor, framework, agent, container_id))
 
 
-def launch(task: TaskInfo) -> Event:
+def make_launch_event(task: TaskInfo) -> Event:
     return Event(type=Event.Type.LAUNCH, launch=Event.Launch(task))
 
 
-def launch_group(tasks: Iterable[TaskInfo]) -> Event:
+def make_launch_group_event(tasks: Iterable[TaskInfo]) -> Event:
     return Event(type=Event.Type.LAUNCH_GROUP, launch_group=Event.LaunchGroup(TaskGroupInfo(tuple(tasks))))
 
 
-def kill(task_id: TaskID, kill_policy: KillPolicy | None) -> Event:
+def make_kill_event(task_id: TaskID, kill_policy: KillPolicy | None) -> Event:
     return Event(type=Event.Type.KILL, kill=Event.Kill(task_id, kill_policy))
 
 
-def acknowledged(task_id: TaskID, uuid: bytes) -> Event:
+def make_acknowledged_event(task_id: TaskID, uuid: bytes) -> Event:
     return Event(type=Event.Type.ACKNOWLEDGED, acknowledged=Event.Acknowledged(task_id, uuid))
 
 
-def message(data: bytes) -> Event:
+def make_message_event(data: bytes) -> Event:
     return Event(type=Event.Type.MESSAGE, message=Event.Message(data))
 
 
-def shutdown() -> Event:
+def make_shutdown_event() -> Event:
     return Event(type=Event.Type.SHUTDOWN)

@@ -48,13 +48,13 @@ class Evictions:
         with suppress(OSError, msgspec.MsgspecError):
             self._evictions = msgspec.json.decode(self._file.read_bytes(), type=list[Eviction])
 
-    def current(self) -> list[Eviction]:
+    def list_current(self) -> list[Eviction]:
         """Return the evictions whose entries would otherwise still be in the trash, oldest first."""
         return [eviction for eviction in self._evictions if eviction.expires > self._now()]
 
-    def note(self, entry: Entry) -> None:
+    def record_eviction(self, entry: Entry) -> None:
         eviction = Eviction(entry.id, entry.record.volume, deleted=self._now(), expires=entry.record.expires)
-        self._evictions = [*self.current(), eviction][-_MOST_KEPT:]
+        self._evictions = [*self.list_current(), eviction][-_MOST_KEPT:]
         try:
             write_durably(self._file, msgspec.json.encode(self._evictions))
         except OSError as error:

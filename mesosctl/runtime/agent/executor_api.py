@@ -62,7 +62,7 @@ class ExecutorStreams:
         if container_id in self._streams:
             self._streams[container_id].close()
 
-    def ended(self, container_id: str, stream: ExecutorStream) -> None:
+    def forget_stream(self, container_id: str, stream: ExecutorStream) -> None:
         """Forget a stream that the executor no longer reads, unless a newer one has already replaced it."""
         if self._streams.get(container_id) is stream:
             del self._streams[container_id]
@@ -83,21 +83,21 @@ class ExecutorApi:
         """
         content = request_media(request.headers.get("Content-Type"))
         call = await read_message(request, Call, content)
-        if problem := invalid(call):
+        if problem := find_call_error(call):
             raise Refusal(400, f"Failed to validate executor::Call: {problem}")
         accepted = response_media(request.headers.get("Accept")) if call.type is Call.Type.SUBSCRIBE else content
 
-        framework, executor = self.find(call)
+        framework, executor = self.find_executor(call)
         caller = principal_of(request)
         if caller and caller.container_id != executor.container_id:
             raise Refusal(403, f"The token of {caller.name} does not belong to this executor's container")
 
         if call.subscribe is not None and call.type is Call.Type.SUBSCRIBE:
             return await self._subscribe(request, framework, executor, call.subscribe, accepted)
-        self.perform(framework, executor, call)
+        self.perform_call(framework, executor, call)
         return empty_response(202)
 
-    def find(self, call: Call) -> tuple[FrameworkRecord, ExecutorRecord]:
+    def find_executor(self, call: Call) -> tuple[FrameworkRecord, ExecutorRecord]:
         """Return the records of the framework and the executor that a call names. Raises Refusal (400)."""
         framework = self._agent.registry.frameworks.get(call.framework_id.value)
         if framework is None:
@@ -107,14 +107,14 @@ class ExecutorApi:
             raise Refusal(400, "Executor cannot be found")
         return framework, executor
 
-    def perform(self, framework: FrameworkRecord, executor: ExecutorRecord, call: Call) -> None:
+    def perform_call(self, framework: FrameworkRecord, executor: ExecutorRecord, call: Call) -> None:
         """Handle a valid call other than SUBSCRIBE. Raises Refusal (403)."""
         if executor.state is ExecutorState.REGISTERING:
             raise Refusal(403, "Executor is not subscribed")
         if call.type is Call.Type.UPDATE and call.update:
-            self._agent.update(framework, executor, call.update.status)
+            self._agent.handle_status_update(framework, executor, call.update.status)
         elif call.type is Call.Type.MESSAGE and call.message:
-            self._agent.message(framework, executor, call.message.data)
+            self._agent.forward_executor_message(framework, executor, call.message.data)
 
     async def _subscribe(
         self,
@@ -127,22 +127,22 @@ class ExecutorApi:
         """Subscribe an executor, and stream events to it until the connection ends."""
         stream = EventStream(media_type)
         self._streams.open(executor.container_id, stream)
-        self._agent.subscribed(framework, executor, subscribe)
+        self._agent.on_executor_subscribed(framework, executor, subscribe)
 
-        heartbeat = keep_running(lambda: self._beat(stream))
+        heartbeat = keep_running(lambda: self._send_heartbeats(stream))
         try:
             return await stream.records.run(request, {"Content-Type": media_type.value})
         finally:
             heartbeat.cancel()
-            self._streams.ended(executor.container_id, stream)
+            self._streams.forget_stream(executor.container_id, stream)
 
-    async def _beat(self, stream: EventStream) -> None:
+    async def _send_heartbeats(self, stream: EventStream) -> None:
         while True:
             await asyncio.sleep(self._heartbeat_seconds)
             stream.tell(events.HEARTBEAT)
 
 
-def invalid(call: Call) -> str | None:
+def find_call_error(call: Call) -> str | None:
     """Return what is wrong with a call, or None."""
     match call.type:
         case None:
@@ -150,7 +150,7 @@ def invalid(call: Call) -> str | None:
         case Call.Type.SUBSCRIBE:
             return None if call.subscribe else "Expecting 'subscribe' to be present"
         case Call.Type.UPDATE:
-            return _invalid_status(call, call.update.status) if call.update else "Expecting 'update' to be present"
+            return _find_status_error(call, call.update.status) if call.update else "Expecting 'update' to be present"
         case Call.Type.MESSAGE:
             return None if call.message else "Expecting 'message' to be present"
         case Call.Type.HEARTBEAT:
@@ -159,7 +159,7 @@ def invalid(call: Call) -> str | None:
             return "Expecting 'type' to be present"
 
 
-def _invalid_status(call: Call, status: TaskStatus) -> str | None:
+def _find_status_error(call: Call, status: TaskStatus) -> str | None:
     """Return what is wrong with the task status in an UPDATE call, or None."""
     sender = f"executor {call.executor_id.value} of framework {call.framework_id.value}"
     if status.uuid is None:
@@ -178,10 +178,10 @@ def _invalid_status(call: Call, status: TaskStatus) -> str | None:
         return f"Received Call from {sender} with invalid source, expecting 'SOURCE_EXECUTOR'"
     if status.state is TaskState.TASK_STAGING:
         return f"Received TASK_STAGING from {sender} which is not allowed"
-    return _invalid_check_status(status.check_status) if status.check_status else None
+    return _find_check_status_error(status.check_status) if status.check_status else None
 
 
-def _invalid_check_status(status: CheckStatusInfo) -> str | None:
+def _find_check_status_error(status: CheckStatusInfo) -> str | None:
     if status.type in (None, CheckInfo.Type.UNKNOWN):
         return "CheckStatusInfo must specify 'type'"
     name = status.type.value.lower()

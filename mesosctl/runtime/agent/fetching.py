@@ -86,7 +86,7 @@ class Fetcher:
     def __init__(self, flags: AgentFlags, fork_server: ForkServer) -> None:
         self._flags = flags
         self._fork_server = fork_server
-        self._directory = _cache_directory(flags)
+        self._directory = _choose_cache_directory(flags)
         self._entries: OrderedDict[Key, _Entry] = OrderedDict()
         """The cached files, least recently used first."""
         self._serial = 0
@@ -117,8 +117,8 @@ class Fetcher:
 
         entries_in_use: list[_Entry] = []
         try:
-            items = [await self._item(uri, to, entries_in_use) for uri in uris]
-            await self._run(to, HERE, items, to.container_id)
+            items = [await self._plan_item(uri, to, entries_in_use) for uri in uris]
+            await self._run_fetcher(to, HERE, items, to.container_id)
         except BaseException:
             self._failed += 1
             raise
@@ -128,7 +128,7 @@ class Fetcher:
             self._make_room()
         self._succeeded += 1
 
-    async def _item(self, uri: CommandInfo.URI, to: Destination, entries_in_use: list[_Entry]) -> Item:
+    async def _plan_item(self, uri: CommandInfo.URI, to: Destination, entries_in_use: list[_Entry]) -> Item:
         """Return the fetcher process's instructions for one URI, after downloading it to the cache if it asks for that.
 
         A cache entry that is used is added to `entries_in_use`, and the caller must release it.
@@ -137,14 +137,14 @@ class Fetcher:
         if not uri.cache:
             return item
 
-        entry = await self._cached(uri.value, to)
+        entry = await self._get_or_download(uri.value, to)
         if entry is None:
             return item
         entry.users += 1
         entries_in_use.append(entry)
         return msgspec.structs.replace(item, cached=str(entry.path))
 
-    async def _cached(self, uri: str, to: Destination) -> _Entry | None:
+    async def _get_or_download(self, uri: str, to: Destination) -> _Entry | None:
         """Return the cache entry for a URI, and download the file first if it is not cached yet.
 
         If another task is already downloading it, wait for that. Returns None if the file cannot be cached, in which
@@ -163,7 +163,7 @@ class Fetcher:
             return entry if await asyncio.shield(entry.ready) else None
 
         try:
-            entry = self._new_entry(uri, to.user)
+            entry = self._create_entry(uri, to.user)
         except (OSError, LookupError, FetchError) as error:
             log.warning(
                 "Cannot keep '%s' in the fetcher's cache: %s", without_url_credentials(without_login(uri)), error
@@ -173,7 +173,7 @@ class Fetcher:
         self._entries[key] = entry
         try:
             item = Item(uri, output_file=entry.path.name)
-            await self._run(to, str(entry.path.parent), [item], f"{to.container_id}.cache{self._serial}")
+            await self._run_fetcher(to, str(entry.path.parent), [item], f"{to.container_id}.cache{self._serial}")
             status = entry.path.stat()
             entry.size, entry.modified_ns = status.st_size, status.st_mtime_ns
             entry.ready.set_result(True)
@@ -188,7 +188,7 @@ class Fetcher:
                 del self._entries[key]
         return entry if entry.ready.result() else None
 
-    def _new_entry(self, uri: str, user: str | None) -> _Entry:
+    def _create_entry(self, uri: str, user: str | None) -> _Entry:
         """Return an entry with an unused path in the user's cache folder, which is created if it is missing."""
         folder = self._directory / (user or "agent")
         if self._directory.parent != Path(self._flags.work_dir):
@@ -218,10 +218,10 @@ class Fetcher:
         with suppress(OSError):
             self._entries.pop(key).path.unlink()
 
-    async def places(self) -> tuple[Path, ...]:
+    async def list_places(self) -> tuple[Path, ...]:
         return (self._directory,)
 
-    async def garbage(self, kind: Kind) -> list[Garbage]:
+    async def list_garbage(self, kind: Kind) -> list[Garbage]:
         async def remove(key: Key, entry: _Entry) -> None:
             if self._is_idle(key, entry):
                 self._drop(key)
@@ -232,7 +232,7 @@ class Fetcher:
             if kind is Kind.CACHED_FILE and self._is_idle(key, entry)
         ]
 
-    async def _run(self, to: Destination, directory: str, items: Iterable[Item], name: str) -> None:
+    async def _run_fetcher(self, to: Destination, directory: str, items: Iterable[Item], name: str) -> None:
         """Run a fetcher process that downloads the items into `directory`. Raises LaunchError if it fails."""
         flags = self._flags
         plan = Plan(directory, tuple(items), to.user, flags.fetcher_stall_timeout, flags.frameworks_home)
@@ -241,11 +241,11 @@ class Fetcher:
 
         status = await self._fork_server.run(SpawnRequest(f"{name}.fetcher", to.directory, environment))
         if status != 0:
-            reason = _last_line(to.directory)
+            reason = _read_last_error_line(to.directory)
             raise LaunchError(f"Failed to fetch all URIs for container '{to.container_id}': {reason}")
 
 
-def _cache_directory(flags: AgentFlags) -> Path:
+def _choose_cache_directory(flags: AgentFlags) -> Path:
     """Return the directory for the cache.
 
     It is below `fetcher_cache_dir`, which several agents may share. If that flag is not set, or another user controls
@@ -272,7 +272,7 @@ def _make_own_directory(path: Path) -> None:
                 raise PermissionError(f"another user can change {step}")
 
 
-def _last_line(sandbox: str) -> str:
+def _read_last_error_line(sandbox: str) -> str:
     """Return the last line of the sandbox's stderr, where the fetcher process reports why it has failed."""
     try:
         descriptor = open_in_sandbox(sandbox, "stderr", os.O_RDONLY)

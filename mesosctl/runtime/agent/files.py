@@ -12,12 +12,12 @@ from mesosctl.runtime.agent.authorized_view import user_of
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.records import ExecutorRecord, FrameworkRecord, app_of
 from mesosctl.runtime.agent.sandbox import LATEST
-from mesosctl.runtime.http.files import Needed
+from mesosctl.runtime.http.files import RequiredPermission
 
 LOG = "/slave/log"
 
 
-def attached_files(agent: Agent, log: str | None) -> dict[str, str]:
+def list_attached_files(agent: Agent, log: str | None) -> dict[str, str]:
     """Return the real path on the host for each path that clients can request.
 
     A sandbox is attached three times: at its real path, at its executor's `runs/latest`, and at the same `runs/latest`
@@ -27,32 +27,32 @@ def attached_files(agent: Agent, log: str | None) -> dict[str, str]:
     frameworks = (*agent.registry.completed_frameworks.values(), *agent.registry.frameworks.values())
     for framework in frameworks:
         for executor in (*framework.completed, *framework.executors.values()):
-            for path in _paths(framework, executor):
+            for path in _list_sandbox_paths(framework, executor):
                 attached[path] = executor.directory
     return attached
 
 
-def needed_for(agent: Agent, path: str) -> Needed:
+def find_required_permission(agent: Agent, path: str) -> RequiredPermission:
     """Return the ACL action, and its object, that a caller must be allowed in order to read an attached path."""
-    owner = _owner(agent, path)
+    owner = _find_owner(agent, path)
     return ("access_sandboxes", user_of(*owner)) if owner else ("access_mesos_logs", None)
 
 
-def app_at(agent: Agent, path: str) -> str | None:
+def find_app_of_path(agent: Agent, path: str) -> str | None:
     """Return the id of the Marathon app or pod whose sandbox is attached at `path`, or None."""
-    owner = _owner(agent, path)
+    owner = _find_owner(agent, path)
     return app_of(owner[1]) if owner else None
 
 
-def _owner(agent: Agent, path: str) -> tuple[FrameworkRecord, ExecutorRecord] | None:
+def _find_owner(agent: Agent, path: str) -> tuple[FrameworkRecord, ExecutorRecord] | None:
     for framework in (*agent.registry.frameworks.values(), *agent.registry.completed_frameworks.values()):
         for executor in (*framework.executors.values(), *framework.completed):
-            if path in _paths(framework, executor):
+            if path in _list_sandbox_paths(framework, executor):
                 return framework, executor
     return None
 
 
-def _paths(framework: FrameworkRecord, executor: ExecutorRecord) -> tuple[str, ...]:
+def _list_sandbox_paths(framework: FrameworkRecord, executor: ExecutorRecord) -> tuple[str, ...]:
     runs = PurePosixPath(executor.directory).parent
     virtual = f"/frameworks/{framework.id}/executors/{executor.id}/runs/{LATEST}"
     return executor.directory, str(runs / LATEST), virtual

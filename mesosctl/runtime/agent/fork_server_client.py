@@ -52,7 +52,7 @@ class ForkServer:
         self._socket: socket.socket | None = None
         self._pids: dict[str, int | None] = {}
         """The pid of each container's first process, or None if it was requested but has not started yet."""
-        self._left = adopted.AdoptedProcesses(self._ended)
+        self._orphans = adopted.AdoptedProcesses(self._handle_exit)
         """The executors of a fork server that has died."""
         self._kill_after_spawn: set[str] = set()
         """Containers that were destroyed before their process had started."""
@@ -71,7 +71,7 @@ class ForkServer:
             process = subprocess.Popen(command, stdin=theirs.fileno(), start_new_session=True)
         ours.setblocking(False)
         self._socket = ours
-        asyncio.get_running_loop().add_reader(ours, self._read, ours, process)
+        asyncio.get_running_loop().add_reader(ours, self._read_messages, ours, process)
 
     def launch(self, request: SpawnRequest) -> None:
         """Ask the server to start an executor. Its output goes to the files stdout and stderr in its directory.
@@ -92,9 +92,9 @@ class ForkServer:
             raise LaunchError("The environment and the command are too long")
         self._pids[request.container_id] = None
         self._requests.append(message)
-        self._send()
+        self._send_requests()
 
-    def _send(self) -> None:
+    def _send_requests(self) -> None:
         """Send as many queued requests as the socket accepts now, and the rest once it is writable again."""
         assert self._socket is not None
         loop = asyncio.get_running_loop()
@@ -102,7 +102,7 @@ class ForkServer:
             try:
                 self._socket.send(self._requests[0])
             except BlockingIOError:
-                loop.add_writer(self._socket, self._send)
+                loop.add_writer(self._socket, self._send_requests)
                 return
             except OSError as error:  # the server has died, which the reader of the socket will notice and handle
                 log.error("Cannot request an executor: %s", error)
@@ -146,7 +146,7 @@ class ForkServer:
         # The next server must not get these requests: their containers are reported as exited when a server dies.
         self._requests.clear()
 
-    def _read(self, ours: socket.socket, process: subprocess.Popen[bytes]) -> None:
+    def _read_messages(self, ours: socket.socket, process: subprocess.Popen[bytes]) -> None:
         """Handle the messages that the fork server has sent, or its death if the socket is closed.
 
         After its death, the executors that it had started are watched by pid, and the others are reported as exited.
@@ -160,18 +160,18 @@ class ForkServer:
                 message = b""
             if not message:
                 break
-            self._heard(self._decoder.decode(message))
+            self._handle_message(self._decoder.decode(message))
 
         # The fork server has died.
         self.stop()
         log.error("The fork server exited with status %d", process.wait())
         for container_id, pid in list(self._pids.items()):
             if pid is None:
-                self._ended(container_id, adopted.UNKNOWN_STATUS)
+                self._handle_exit(container_id, adopted.UNKNOWN_STATUS)
             else:
-                self._left.adopt(container_id, pid, start_time(pid))
+                self._orphans.adopt(container_id, pid, start_time(pid))
 
-    def _heard(self, message: Spawned | Exited) -> None:
+    def _handle_message(self, message: Spawned | Exited) -> None:
         match message:
             case Spawned(container_id, pid):
                 self._pids[container_id] = pid
@@ -181,9 +181,9 @@ class ForkServer:
                 if container_id not in self._runs:
                     self._spawned(container_id, pid)
             case Exited(container_id, status):
-                self._ended(container_id, status)
+                self._handle_exit(container_id, status)
 
-    def _ended(self, container_id: str, status: int) -> None:
+    def _handle_exit(self, container_id: str, status: int) -> None:
         """Forget a process, and pass its status to the waiting `run` or, for an executor, to the callback."""
         del self._pids[container_id]
         self._kill_after_spawn.discard(container_id)

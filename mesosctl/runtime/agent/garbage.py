@@ -54,8 +54,8 @@ class Garbage:
 
 
 class Owner(Protocol):
-    async def places(self) -> Iterable[Path]:
+    async def list_places(self) -> Iterable[Path]:
         """Return the directories whose file systems the collector must watch. This is called often."""
 
-    async def garbage(self, kind: Kind) -> list[Garbage]:
+    async def list_garbage(self, kind: Kind) -> list[Garbage]:
         """Return the items of one kind that could be deleted, in the order in which to delete them. Raises OSError."""

@@ -23,13 +23,13 @@ log = logging.getLogger(__name__)
 
 COMMENT = "mesosctl group account"
 """The comment (GECOS) field by which `mesosctl reset` recognizes these accounts."""
-_IDS = {"MIN": 60578, "MAX": 65519}
+_ID_RANGE = {"MIN": 60578, "MAX": 65519}
 """The range of uids and gids for the accounts.
 
 It lies above the ids of people, and within the ids that a container has. The small range for system accounts is left to
 packages.
 """
-_SECONDS = 120.0
+_USERADD_TIMEOUT_SECONDS = 120.0
 _one_at_a_time = threading.Lock()
 
 
@@ -50,7 +50,7 @@ async def prepare_accounts(shared: str, users: Collection[str | None], volumes: 
     accounts = sorted(user for user in users if user and _is_group_account(shared, user))
     for user in accounts:
         if not has_account(user):
-            await asyncio.to_thread(_create, user)
+            await asyncio.to_thread(_create_account, user)
 
     if accounts and shared not in users:
         for volume in filter(Path.is_dir, volumes):
@@ -68,12 +68,12 @@ def _close_if_unclaimed(volume: Path, shared: str) -> None:
         close_volume(volume)
 
 
-def _create(user: str) -> None:
+def _create_account(user: str) -> None:
     """Create a system account, without a home directory or a shell, unless it exists by now. Raises OSError."""
     command = [
         shutil.which("useradd") or "/usr/sbin/useradd",
         *("--system", "--user-group", "--no-create-home", "--home-dir=/nonexistent", "--shell=/usr/sbin/nologin"),
-        *(f"--key=SYS_{kind}_{end}={number}" for kind in ("UID", "GID") for end, number in _IDS.items()),
+        *(f"--key=SYS_{kind}_{end}={number}" for kind in ("UID", "GID") for end, number in _ID_RANGE.items()),
         *(f"--comment={COMMENT}", "--", user),
     ]
 
@@ -81,7 +81,9 @@ def _create(user: str) -> None:
         if has_account(user):
             return
         try:
-            result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=_SECONDS)
+            result = subprocess.run(
+                command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=_USERADD_TIMEOUT_SECONDS
+            )
         except subprocess.TimeoutExpired:
             raise OSError(f"Cannot create the account '{user}': useradd timed out") from None
 

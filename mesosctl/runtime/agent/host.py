@@ -19,7 +19,7 @@ _KEPT_DISK_MB = 5 * 1024
 _PORTS = "[31000-32000]"
 
 
-def resources(flag: str | None, work_dir: str) -> Resources:
+def detect_resources(flag: str | None, work_dir: str) -> Resources:
     """Return the resources in `flag`, the value of `--resources`, plus the defaults for those that it leaves out.
 
     Raises ResourcesError if the flag is invalid, and OSError if `work_dir` does not exist.
@@ -27,38 +27,38 @@ def resources(flag: str | None, work_dir: str) -> Resources:
     named = Resources.parse(flag or "")
     detected = {
         "cpus": str(os.cpu_count() or 1),
-        "mem": str(_detected_memory()),
-        "disk": str(_left(shutil.disk_usage(work_dir).total // _MB, _KEPT_DISK_MB)),
+        "mem": str(_detect_memory_mb()),
+        "disk": str(_subtract_system_share(shutil.disk_usage(work_dir).total // _MB, _KEPT_DISK_MB)),
         "ports": _PORTS,
     }
     missing = [f"{name}:{amount}" for name, amount in detected.items() if name not in named.names()]
     return named + Resources.parse(";".join(missing))
 
 
-def _detected_memory() -> int:
-    return _left(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") // _MB, _KEPT_MEMORY_MB)
+def _detect_memory_mb() -> int:
+    return _subtract_system_share(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") // _MB, _KEPT_MEMORY_MB)
 
 
-def _left(total: int, kept: int) -> int:
+def _subtract_system_share(total: int, kept: int) -> int:
     """Return how much of `total` is offered: all but the system's share `kept`, or half on a small machine."""
     return total - kept if total >= 2 * kept else total // 2
 
 
-def attributes(flag: str | None) -> tuple[Attribute, ...]:
+def parse_attributes(flag: str | None) -> tuple[Attribute, ...]:
     """Parse the flag `--attributes`: `name:value;name:value`. Raises ValueError.
 
     A value is a number, a list of ranges such as `[1-5,8-9]`, or a text.
     """
     parts = [part.strip() for part in (flag or "").replace("\n", ";").split(";")]
-    return tuple(_attribute(part) for part in parts if part)
+    return tuple(_parse_attribute(part) for part in parts if part)
 
 
-def _attribute(text: str) -> Attribute:
+def _parse_attribute(text: str) -> Attribute:
     name, colon, value = text.partition(":")
     if not colon or not name or not value:
         raise ValueError(f"Invalid attribute key:value pair '{text}'")
     if value.startswith("[") and value.endswith("]"):
-        ranges = Value.Ranges(tuple(_range(part) for part in value[1:-1].split(",")))
+        ranges = Value.Ranges(tuple(_parse_range(part) for part in value[1:-1].split(",")))
         return Attribute(name=name, type=Value.Type.RANGES, ranges=ranges)
     try:
         return Attribute(name=name, type=Value.Type.SCALAR, scalar=Value.Scalar(float(value)))
@@ -66,7 +66,7 @@ def _attribute(text: str) -> Attribute:
         return Attribute(name=name, type=Value.Type.TEXT, text=Value.Text(value))
 
 
-def _range(text: str) -> Value.Range:
+def _parse_range(text: str) -> Value.Range:
     begin, dash, end = text.strip().partition("-")
     if not dash or not begin.isdigit() or not end.isdigit() or int(begin) > int(end):
         raise ValueError(f"Expecting a range such as 1-5, not '{text}'")

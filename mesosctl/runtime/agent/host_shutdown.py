@@ -35,7 +35,7 @@ KILL_SECONDS = 10.0
 """The time for executors to report a SIGKILL, and again for the kernel to end the processes that the agent kills."""
 LONGEST_SECONDS = NOTICE_SECONDS + LIMIT_SECONDS + 2 * KILL_SECONDS
 
-_LIMITED = KillPolicy(DurationInfo(int(LIMIT_SECONDS * 1e9)))
+_LIMITED_KILL_POLICY = KillPolicy(DurationInfo(int(LIMIT_SECONDS * 1e9)))
 _ANNOUNCED = Ending(TaskStatus.Reason.REASON_AGENT_DRAINING, "")
 _UNREPORTED = Ending(
     TaskStatus.Reason.REASON_AGENT_DRAINING,
@@ -71,7 +71,7 @@ class HostShutdown:
 
     @property
     def are_tasks_stopped(self) -> bool:
-        return not self._living()
+        return not self._list_live_executors()
 
     @property
     def is_reported(self) -> bool:
@@ -83,21 +83,21 @@ class HostShutdown:
         if self.has_begun:
             return
         self._registry.is_host_stopping = True
-        log.info("This host is shutting down: stopping %d containers", len(self._living()))
+        log.info("This host is shutting down: stopping %d containers", len(self._list_live_executors()))
 
-        for framework, executor in self._living():
+        for framework, executor in self._list_live_executors():
             self._cancel_queued(framework, executor)
-            self._announce(framework, executor)
+            self._announce_killing(framework, executor)
 
         self._clock.after(NOTICE_SECONDS, self._end_notice)
         self._clock.after(NOTICE_SECONDS + LIMIT_SECONDS + KILL_SECONDS, self._destroy_the_rest)
 
-    def subscribed(self, executor: ExecutorRecord) -> None:
+    def on_executor_subscribed(self, executor: ExecutorRecord) -> None:
         """Kill the tasks of an executor that reconnects after the kills were sent, for example to a restarted agent."""
         if self._is_notice_over:
-            self._stop(executor)
+            self._kill_tasks(executor)
 
-    def task_ended(self, executor: ExecutorRecord) -> None:
+    def on_task_ended(self, executor: ExecutorRecord) -> None:
         """Shut down a custom executor after its last task, because it might otherwise keep running without tasks."""
         if self._is_notice_over and not executor.launched and not executor.is_built_in:
             self._shut_down(executor)
@@ -111,7 +111,7 @@ class HostShutdown:
         if executor.state is ExecutorState.REGISTERING and not executor.launched:
             self._shut_down(executor)
 
-    def _announce(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
+    def _announce_killing(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
         """Report TASK_KILLING for an executor's running tasks, if their framework understands that state."""
         if framework.knows_killing and not framework.terminating:
             for task in executor.launched.values():
@@ -120,35 +120,37 @@ class HostShutdown:
 
     def _end_notice(self) -> None:
         self._is_notice_over = True
-        for _, executor in self._living():
+        for _, executor in self._list_live_executors():
             if executor.state is ExecutorState.RUNNING:
-                self._stop(executor)
+                self._kill_tasks(executor)
 
-    def _stop(self, executor: ExecutorRecord) -> None:
+    def _kill_tasks(self, executor: ExecutorRecord) -> None:
         """Tell an executor to kill its tasks, or shut it down if it has none."""
         for task in executor.launched.values():
-            self._effects.to_executor(executor.container_id, events.kill(task.info.task_id, _kill_policy(task)))
+            self._effects.send_to_executor(
+                executor.container_id, events.make_kill_event(task.info.task_id, _limit_kill_policy(task))
+            )
         if not executor.launched:
             self._shut_down(executor)
         elif executor.is_built_in and self._is_certificate_out_of_date():
             # The executor gets the kills over its existing connection, but needs a new one to report the result, and
             # will refuse the certificate. So destroy it once its tasks have had time to stop.
             grace = max(grace_seconds(task.info.kill_policy) for task in executor.launched.values())
-            self._clock.after(min(grace, LIMIT_SECONDS) + KILL_SECONDS, partial(self._destroy_unheard, executor))
+            self._clock.after(min(grace, LIMIT_SECONDS) + KILL_SECONDS, partial(self._destroy_unreported, executor))
 
-    def _destroy_unheard(self, executor: ExecutorRecord) -> None:
+    def _destroy_unreported(self, executor: ExecutorRecord) -> None:
         """Destroy the container of an executor that could not report that its tasks have stopped."""
         if executor.state is not ExecutorState.TERMINATED:
             executor.ending = _UNREPORTED
             self._effects.destroy(executor)
 
     def _destroy_the_rest(self) -> None:
-        for _, executor in self._living():
+        for _, executor in self._list_live_executors():
             message = f"the task did not stop within {LIMIT_SECONDS:g} s, and was killed"
             executor.ending = Ending(TaskStatus.Reason.REASON_AGENT_DRAINING, message)
             self._effects.destroy(executor)
 
-    def _living(self) -> list[tuple[FrameworkRecord, ExecutorRecord]]:
+    def _list_live_executors(self) -> list[tuple[FrameworkRecord, ExecutorRecord]]:
         return [
             (framework, executor)
             for framework, executor in self._registry.executors()
@@ -156,7 +158,7 @@ class HostShutdown:
         ]
 
 
-def _kill_policy(task: TaskRecord) -> KillPolicy | None:
+def _limit_kill_policy(task: TaskRecord) -> KillPolicy | None:
     """Return a kill policy that caps a task's grace period at `LIMIT_SECONDS`, or None if its own is short enough."""
     grace = task.info.kill_policy.grace_period if task.info.kill_policy else None
-    return _LIMITED if grace and grace.nanoseconds > LIMIT_SECONDS * 1e9 else None
+    return _LIMITED_KILL_POLICY if grace and grace.nanoseconds > LIMIT_SECONDS * 1e9 else None

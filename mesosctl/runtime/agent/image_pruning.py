@@ -91,13 +91,13 @@ class ImagePruner:
 
     # Launches
 
-    def note(self, framework: FrameworkInfo) -> None:
+    def remember_framework(self, framework: FrameworkInfo) -> None:
         """Remember the id of a framework that is about to launch a container, if it can be asked about images."""
-        if self._retention and framework.id and needed_images.answers(framework):
+        if self._retention and framework.id and needed_images.can_be_asked(framework):
             self._record.frameworks[framework.name] = framework.id.value
 
     @asynccontextmanager
-    async def using(self, name: str, framework_id: FrameworkID | None) -> AsyncIterator[None]:
+    async def use_image(self, name: str, framework_id: FrameworkID | None) -> AsyncIterator[None]:
         """Suspend regular pruning while the block looks up or pulls the image `name`, and then record it as used.
 
         The record also notes the name, and the framework to ask about the image. Raises EngineError.
@@ -107,7 +107,7 @@ class ImagePruner:
         try:
             yield
 
-            image = await self._engine.image(name) if self._retention else None
+            image = await self._engine.inspect_image(name) if self._retention else None
             if image and (pulled := self._record.images.get(image.id)):
                 frameworks_to_ask = {
                     framework for framework, id in self._record.frameworks.items() if FrameworkID(id) == framework_id
@@ -121,7 +121,7 @@ class ImagePruner:
             self._launches -= 1
 
     @asynccontextmanager
-    async def pulling(self, name: str) -> AsyncIterator[None]:
+    async def record_pull(self, name: str) -> AsyncIterator[None]:
         """Add the image that the block pulls to the record. Raises EngineError.
 
         An image is not recorded if the engine already had it, or if its name referred to an image that the agent did
@@ -131,11 +131,11 @@ class ImagePruner:
             yield
             return
 
-        before = {image.id: image.tags for image in await self._engine.images()}
-        replaced = await self._engine.image(name)
+        before = {image.id: image.tags for image in await self._engine.list_images()}
+        replaced = await self._engine.inspect_image(name)
         yield
 
-        image, records = await self._engine.image(name), self._record.images
+        image, records = await self._engine.inspect_image(name), self._record.images
         if image is None or (replaced and replaced.id not in records):
             return
 
@@ -160,9 +160,9 @@ class ImagePruner:
             except EngineError as error:
                 log.warning("Cannot prune images: %s", error)
 
-    def answered(self, message: agent_protocol.SchedulerMessage) -> None:
+    def handle_answer(self, message: agent_protocol.SchedulerMessage) -> None:
         """Pass a framework's list of needed images to the `_ask_framework` that is waiting for it."""
-        answer = needed_images.read(message.data)
+        answer = needed_images.decode_image_list(message.data)
         if answer and (waiting := self._questions.pop((message.framework_id.value, answer.question), None)):
             with suppress(asyncio.InvalidStateError):  # the time ran out a moment ago
                 waiting.set_result(answer.images)
@@ -172,10 +172,12 @@ class ImagePruner:
         records = self._record.images
         if not records:
             return
-        await self._refresh()
+        await self._refresh_record()
 
         expired = {id for id, image in records.items() if self._has_expired(image)}
-        unneeded, _ = await self._sort_out(expired, min(_ANSWER_SECONDS, max(self._retention, _SHORTEST_INTERVAL)))
+        unneeded, _ = await self._classify_by_need(
+            expired, min(_ANSWER_SECONDS, max(self._retention, _SHORTEST_INTERVAL))
+        )
         for id in unneeded:
             async with self._removing:
                 # A launch may have used the image while the frameworks were being asked.
@@ -183,14 +185,14 @@ class ImagePruner:
                     await self._remove(id)
         self._save()
 
-    async def dispensable(self) -> tuple[list[str], list[str]]:
+    async def find_dispensable(self) -> tuple[list[str], list[str]]:
         """Return the ids of the unused images that no framework needs, and of those about which one has not answered.
 
         Unlike `prune`, this ignores how recently they were used. Raises EngineError.
         """
         if not (self._retention and self._record.images):
             return [], []
-        return await self._sort_out(await self._refresh(), _URGENT_ANSWER_SECONDS)
+        return await self._classify_by_need(await self._refresh_record(), _URGENT_ANSWER_SECONDS)
 
     async def remove_early(self, id: str, wanted: Callable[[], set[str]]) -> None:
         """Remove an image from `find_dispensable` before it has expired. Raises EngineError.
@@ -199,17 +201,17 @@ class ImagePruner:
         `prune`, this does not wait for launches in progress, because it is their pulls that need the space.
         """
         async with self._removing:
-            images = [await self._engine.image(name) for name in wanted()]
+            images = [await self._engine.inspect_image(name) for name in wanted()]
             if id in self._record.images and id not in {image.id for image in images if image}:
                 await self._remove(id)
         self._save()
 
-    async def bytes_of(self, id: str) -> int:
+    async def get_removable_bytes(self, id: str) -> int:
         """Return the size of an image if it is one that this pruner may ever remove, or else 0. Raises EngineError."""
-        image = await self._engine.image(id) if self._retention and id in self._record.images else None
+        image = await self._engine.inspect_image(id) if self._retention and id in self._record.images else None
         return image.size if image else 0
 
-    async def _refresh(self) -> set[str]:
+    async def _refresh_record(self) -> set[str]:
         """Update the record from the engine: forget images that are gone, and note which are in use.
 
         Returns the ids of the recorded images that no container uses, and that have only tags which the agent pulled.
@@ -217,16 +219,16 @@ class ImagePruner:
         records = self._record.images
         # Taken before asking the engine, whose answer may lack an image that is pulled in the meantime.
         recorded = set(records)
-        tags = {image.id: image.tags for image in await self._engine.images()}
+        tags = {image.id: image.tags for image in await self._engine.list_images()}
         for id in recorded - tags.keys():
             records.pop(id, None)
 
-        in_use = await self._engine.images_in_use()
+        in_use = await self._engine.list_images_in_use()
         for id in in_use & records.keys():
             records[id].used_at = self._now()
         return {id for id in (records.keys() & tags.keys()) - in_use if tags[id] <= records[id].tags}
 
-    async def _sort_out(self, ids: set[str], seconds: float) -> tuple[list[str], list[str]]:
+    async def _classify_by_need(self, ids: set[str], seconds: float) -> tuple[list[str], list[str]]:
         """Ask the frameworks about these images, waiting up to `seconds` for each answer.
 
         Returns two lists of ids: the images that no framework needs, least recently used first, and those that stay
@@ -236,13 +238,13 @@ class ImagePruner:
         needed, undecided = set[str](), set[str]()
         for framework in sorted({name for image in images.values() for name in image.frameworks}):
             framework_images = {id for id, image in images.items() if framework in image.frameworks}
-            answer = await self._ask(
+            answer = await self._ask_framework(
                 framework, frozenset(name for id in framework_images for name in images[id].names), seconds
             )
             if answer is None:  # it may need all of them
                 undecided |= framework_images
             else:
-                needed |= {id for name in answer for id in self._latest(name)}
+                needed |= {id for name in answer for id in self._find_latest_images(name)}
 
         unneeded = sorted(ids - needed - undecided, key=lambda id: (images[id].used_at, images[id].pulled_at))
         return unneeded, sorted(undecided - needed)
@@ -250,12 +252,12 @@ class ImagePruner:
     def _has_expired(self, image: PulledImage) -> bool:
         return self._now() - image.used_at >= self._retention
 
-    def _latest(self, name: str) -> list[str]:
+    def _find_latest_images(self, name: str) -> list[str]:
         """Return the ids of the `_KEPT_PER_NAME` most recently pulled images that tasks have used under this name."""
         named = sorted((image.pulled_at, id) for id, image in self._record.images.items() if name in image.names)
         return [id for _, id in named[-_KEPT_PER_NAME:]]
 
-    async def _ask(self, framework: str, names: frozenset[str], seconds: float) -> frozenset[str] | None:
+    async def _ask_framework(self, framework: str, names: frozenset[str], seconds: float) -> frozenset[str] | None:
         """Return those of the image names that a framework still needs, or None if it does not answer in time."""
         framework_id, question = self._record.frameworks.get(framework, ""), uuid.uuid4().hex
         answer = self._questions[framework_id, question] = asyncio.Future[frozenset[str]]()
@@ -277,8 +279,8 @@ class ImagePruner:
         """
         pulled = self._record.images[id]
         try:
-            image = await self._engine.image(id)
-            if image is None or not image.tags <= pulled.tags or id in await self._engine.images_in_use():
+            image = await self._engine.inspect_image(id)
+            if image is None or not image.tags <= pulled.tags or id in await self._engine.list_images_in_use():
                 return
             # Without `force`, the engine refuses to remove an image that has several references, so remove those first.
             for reference in (*sorted(image.tags), *image.repo_digests, id):

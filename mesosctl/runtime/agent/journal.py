@@ -23,7 +23,15 @@ from pathlib import Path
 import msgspec
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.agent.checkpoint import AGENT_INFO, JOURNAL, LATEST, META, SENTINEL, agent_folder, storable
+from mesosctl.runtime.agent.checkpoint import (
+    AGENT_INFO,
+    JOURNAL,
+    LATEST,
+    META,
+    SENTINEL,
+    agent_folder,
+    to_storable_name,
+)
 from mesosctl.runtime.agent.effects import AgentEffects
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, UnusableVolume
 from mesosctl.runtime.agent.reserve import Reserve
@@ -35,9 +43,9 @@ from mesosctl.runtime.protocol.executor import Event
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.shared.durable_folders import sync_folder
 
-_LONG_BYTES = 16 * 2**20
-_LATER_SECONDS = 0.5
-_OLD = f"{JOURNAL}.old"
+_ROTATE_BYTES = 16 * 2**20
+_WRITE_DELAY_SECONDS = 0.5
+_OLD_JOURNAL = f"{JOURNAL}.old"
 _REMOVE = -1
 
 
@@ -79,12 +87,12 @@ class Journal:
         """For each file that is being appended to, its length once all changes have been applied."""
         self._committed: list[FileChange] = []
         """Changes that are durable, but not yet in their files."""
-        self._later: asyncio.TimerHandle | None = None
-        self._renewing = False
+        self._write_timer: asyncio.TimerHandle | None = None
+        self._is_rotating = False
         self._is_closed = False
 
-        self._thread = ThreadPoolExecutor(1, "journal")
-        self._writer = ThreadPoolExecutor(1, "checkpoints")
+        self._commit_thread = ThreadPoolExecutor(1, "journal")
+        self._writer_thread = ThreadPoolExecutor(1, "checkpoints")
         self._encode = msgspec.json.Encoder().encode
 
     def save(self, path: str, content: bytes) -> None:
@@ -114,8 +122,8 @@ class Journal:
     def put(self, path: str, content: bytes) -> None:
         folder, _, name = path.rpartition("/")
         if name == SENTINEL:
-            self._forget(folder)
-        self._change(FileChange(path, None, content.decode()))
+            self._forget_offsets(folder)
+        self._queue_change(FileChange(path, None, content.decode()))
 
     def add(self, path: str, line: bytes) -> None:
         assert self._folder is not None
@@ -124,17 +132,17 @@ class Journal:
             file = self._folder / path
             offset = file.stat().st_size if file.exists() else 0
         self._offsets[path] = offset + len(line) + 1
-        self._change(FileChange(path, offset, f"{line.decode()}\n"))
+        self._queue_change(FileChange(path, offset, f"{line.decode()}\n"))
 
     def remove(self, folder: str) -> None:
-        self._forget(folder)
-        self._change(FileChange(folder, _REMOVE, ""))
+        self._forget_offsets(folder)
+        self._queue_change(FileChange(folder, _REMOVE, ""))
 
-    def _forget(self, folder: str) -> None:
+    def _forget_offsets(self, folder: str) -> None:
         for path in [path for path in self._offsets if path.startswith(f"{folder}/")]:
             del self._offsets[path]
 
-    def after(self, effect: Callable[[], None]) -> None:
+    def run_when_durable(self, effect: Callable[[], None]) -> None:
         """Call `effect` once all changes so far are durable, which may be at once."""
         if self._busy or self._is_closed:
             self._waiting.append(effect)
@@ -149,38 +157,40 @@ class Journal:
         """
         self._is_closed = True
         changes, self._changes = self._changes, []
-        self._thread.submit(self._commit, changes)
-        self._thread.shutdown()
-        if self._later:
-            self._later.cancel()
-        self._writer.shutdown()
+        self._commit_thread.submit(self._commit, changes)
+        self._commit_thread.shutdown()
+        if self._write_timer:
+            self._write_timer.cancel()
+        self._writer_thread.shutdown()
 
-    def _change(self, change: FileChange) -> None:
+    def _queue_change(self, change: FileChange) -> None:
         self._changes.append(change)
         if not self._busy:
             self._busy = True
-            asyncio.get_running_loop().call_soon(self._start)
+            asyncio.get_running_loop().call_soon(self._start_commit)
 
-    def _start(self) -> None:
+    def _start_commit(self) -> None:
         """Hand the queued changes to the commit thread, and tie the waiting effects to that commit."""
         if self._is_closed:
             return
         changes, self._changes = self._changes, []
         effects, self._waiting = self._waiting, []
-        self._run(self._thread, self._commit, changes).add_done_callback(partial(self._durable, changes, effects))
+        self._run_in_thread(self._commit_thread, self._commit, changes).add_done_callback(
+            partial(self._on_committed, changes, effects)
+        )
 
-    def _durable(
+    def _on_committed(
         self, changes: list[FileChange], effects: list[Callable[[], None]], future: asyncio.Future[None]
     ) -> None:
         """After a successful commit, schedule the writing of the files, and carry out the effects that waited."""
         if future.cancelled() or future.exception() or self._is_closed:
             return
         self._committed += changes
-        if self._later is None:
-            self._later = asyncio.get_running_loop().call_later(_LATER_SECONDS, self._write_files)
-        self._release(effects)
+        if self._write_timer is None:
+            self._write_timer = asyncio.get_running_loop().call_later(_WRITE_DELAY_SECONDS, self._write_files)
+        self._run_effects(effects)
 
-    def _release(self, effects: list[Callable[[], None]]) -> None:
+    def _run_effects(self, effects: list[Callable[[], None]]) -> None:
         """Carry out effects in order, followed by any that they cause.
 
         If there are new changes by then, start the next commit instead, for which the further effects must wait.
@@ -189,7 +199,7 @@ class Journal:
             for effect in effects:
                 effect()
             if self._changes:
-                self._start()
+                self._start_commit()
                 return
             effects, self._waiting = self._waiting, []
             if not effects:
@@ -199,28 +209,30 @@ class Journal:
     def _write_files(self) -> None:
         """Have the committed changes applied to their files, and rotate the journal if it has grown too long."""
         assert self._folder is not None
-        self._later = None
+        self._write_timer = None
         changes, self._committed = self._committed, []
-        self._run(self._writer, self._apply, self._folder, changes)
-        if self._size > _LONG_BYTES and not self._renewing and not self._folder.joinpath(_OLD).exists():
-            self._renewing = True
-            self._run(self._thread, self._renew).add_done_callback(self._renewed)
+        self._run_in_thread(self._writer_thread, self._apply, self._folder, changes)
+        if self._size > _ROTATE_BYTES and not self._is_rotating and not self._folder.joinpath(_OLD_JOURNAL).exists():
+            self._is_rotating = True
+            self._run_in_thread(self._commit_thread, self._rotate).add_done_callback(self._on_rotated)
 
-    def _renewed(self, future: asyncio.Future[None]) -> None:
+    def _on_rotated(self, future: asyncio.Future[None]) -> None:
         """Apply the last changes of the old journal to their files, and then delete that journal."""
         assert self._folder is not None
-        self._renewing = False
+        self._is_rotating = False
         if not future.cancelled() and future.exception() is None and not self._is_closed:
             changes, self._committed = self._committed, []
-            self._run(self._writer, self._apply, self._folder, changes)
-            self._run(self._writer, _discard, self._folder)
+            self._run_in_thread(self._writer_thread, self._apply, self._folder, changes)
+            self._run_in_thread(self._writer_thread, _delete_old_journal, self._folder)
 
-    def _run(self, thread: ThreadPoolExecutor, work: Callable[..., None], *arguments: object) -> asyncio.Future[None]:
+    def _run_in_thread(
+        self, thread: ThreadPoolExecutor, work: Callable[..., None], *arguments: object
+    ) -> asyncio.Future[None]:
         future = asyncio.get_running_loop().run_in_executor(thread, work, *arguments)
-        future.add_done_callback(self._check)
+        future.add_done_callback(self._report_failure)
         return future
 
-    def _check(self, future: asyncio.Future[None]) -> None:
+    def _report_failure(self, future: asyncio.Future[None]) -> None:
         if not future.cancelled() and isinstance(error := future.exception(), Exception):
             self._failed(error)
 
@@ -244,11 +256,11 @@ class Journal:
             raise
 
     def _apply(self, folder: Path, changes: list[FileChange]) -> None:
-        self._reserve.spend(partial(apply, folder, changes))
+        self._reserve.spend(partial(apply_changes, folder, changes))
 
-    def _renew(self) -> None:
+    def _rotate(self) -> None:
         assert self._folder is not None
-        os.replace(self._folder / JOURNAL, self._folder / _OLD)
+        os.replace(self._folder / JOURNAL, self._folder / _OLD_JOURNAL)
         os.close(self._file)
         self._open()
 
@@ -269,23 +281,23 @@ class WriteAheadEffects:
         self._effects = effects
         self._journal = journal
 
-    def to_master(self, message: agent_protocol.FromAgent) -> None:
-        self._journal.after(lambda: self._effects.to_master(message))
+    def send_to_master(self, message: agent_protocol.FromAgent) -> None:
+        self._journal.run_when_durable(lambda: self._effects.send_to_master(message))
 
-    def to_executor(self, container_id: str, event: Event) -> None:
-        self._journal.after(lambda: self._effects.to_executor(container_id, event))
+    def send_to_executor(self, container_id: str, event: Event) -> None:
+        self._journal.run_when_durable(lambda: self._effects.send_to_executor(container_id, event))
 
     def launch(self, framework: FrameworkInfo, executor: ExecutorRecord) -> None:
-        self._journal.after(lambda: self._effects.launch(framework, executor))
+        self._journal.run_when_durable(lambda: self._effects.launch(framework, executor))
 
-    def hold(self, executor: ExecutorRecord) -> None:
-        self._journal.after(lambda: self._effects.hold(executor))
+    def update_limits(self, executor: ExecutorRecord) -> None:
+        self._journal.run_when_durable(lambda: self._effects.update_limits(executor))
 
-    def limitation(self, executor: ExecutorRecord) -> Ending | None:
-        return self._effects.limitation(executor)
+    def find_exceeded_limit(self, executor: ExecutorRecord) -> Ending | None:
+        return self._effects.find_exceeded_limit(executor)
 
     def destroy(self, executor: ExecutorRecord) -> None:
-        self._journal.after(lambda: self._effects.destroy(executor))
+        self._journal.run_when_durable(lambda: self._effects.destroy(executor))
 
     def adopt(self, executor: ExecutorRecord) -> None:
         self._effects.adopt(executor)
@@ -299,25 +311,25 @@ class WriteAheadEffects:
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         self._effects.keep_volumes(before, now)
 
-    def show_volumes(self, executor: ExecutorRecord) -> None:
-        self._journal.after(lambda: self._effects.show_volumes(executor))
+    def link_task_volumes(self, executor: ExecutorRecord) -> None:
+        self._journal.run_when_durable(lambda: self._effects.link_task_volumes(executor))
 
-    def sandbox(self, agent_id: AgentID, framework_id: str, executor_id: str, container_id: str) -> str:
-        return self._effects.sandbox(agent_id, framework_id, executor_id, container_id)
+    def get_sandbox_path(self, agent_id: AgentID, framework_id: str, executor_id: str, container_id: str) -> str:
+        return self._effects.get_sandbox_path(agent_id, framework_id, executor_id, container_id)
 
 
 class JournalError(Exception):
     """A line of the journal cannot be read, and there are others after it."""
 
 
-def replay(folder: Path) -> None:
+def replay_journal(folder: Path) -> None:
     """Apply the journals in an agent's folder to the checkpoint files, and then delete the journals.
 
     An incomplete last line is ignored. It was never durable, so no effect that depended on it has happened. Raises
     OSError, and JournalError if any other line is damaged.
     """
     decoder = msgspec.json.Decoder(list[FileChange])
-    names = [name for name in (_OLD, JOURNAL) if folder.joinpath(name).exists()]
+    names = [name for name in (_OLD_JOURNAL, JOURNAL) if folder.joinpath(name).exists()]
     for name in names:
         lines = folder.joinpath(name).read_bytes().split(b"\n")
         for number, line in enumerate(lines, 1):
@@ -328,7 +340,7 @@ def replay(folder: Path) -> None:
                 changes = decoder.decode(line)
             except (msgspec.MsgspecError, UnicodeDecodeError) as error:
                 raise JournalError(f"{folder / name}, line {number}: {error}") from None
-            apply(folder, changes)
+            apply_changes(folder, changes)
 
     if names:
         os.sync()
@@ -336,11 +348,11 @@ def replay(folder: Path) -> None:
         folder.joinpath(name).unlink()
 
 
-def apply(folder: Path, changes: list[FileChange]) -> None:
+def apply_changes(folder: Path, changes: list[FileChange]) -> None:
     """Apply changes to the files below `folder`. Repeating them is harmless. Raises OSError."""
     for change in changes:
         # Earlier releases also wrote names to the journal that no file can have.
-        path = folder.joinpath(*map(storable, change.path.split("/")))
+        path = folder.joinpath(*map(to_storable_name, change.path.split("/")))
         if change.offset == _REMOVE:
             with suppress(OSError):
                 delete_tree(path)
@@ -348,13 +360,13 @@ def apply(folder: Path, changes: list[FileChange]) -> None:
 
         content = change.content.encode()
         try:
-            _apply(path, change.offset, content)
+            _write_file(path, change.offset, content)
         except FileNotFoundError:
             path.parent.mkdir(parents=True, exist_ok=True)
-            _apply(path, change.offset, content)
+            _write_file(path, change.offset, content)
 
 
-def _apply(path: Path, offset: int | None, content: bytes) -> None:
+def _write_file(path: Path, offset: int | None, content: bytes) -> None:
     """Replace a file, or write to it at `offset`. No fsync is needed, because the journal still has the change."""
     if offset is None:
         write_atomically(path, content, mode=0o600, sync=False)
@@ -367,8 +379,8 @@ def _apply(path: Path, offset: int | None, content: bytes) -> None:
         os.close(file)
 
 
-def _discard(folder: Path) -> None:
+def _delete_old_journal(folder: Path) -> None:
     """Delete the old journal, after making sure that the files which it has changed are on disk."""
     os.sync()
     with suppress(FileNotFoundError):
-        folder.joinpath(_OLD).unlink()
+        folder.joinpath(_OLD_JOURNAL).unlink()

@@ -44,7 +44,7 @@ def any_is_bound(ports: Iterable[int]) -> bool:
     return False
 
 
-def listeners(ip: str) -> dict[int, Listener]:
+def find_listeners(ip: str) -> dict[int, Listener]:
     """Return, by port, the listeners that a health check would reach on the agent's address `ip` or on loopback.
 
     A listener on any other address, such as a virtual IP, does not get in a task's way, and is left out.
@@ -56,12 +56,12 @@ def listeners(ip: str) -> dict[int, Listener]:
             for columns in map(str.split, lines):
                 if columns[_STATE] == _LISTENING:
                     address, _, port = columns[_ADDRESS].partition(":")
-                    if _readable(address) in (ip, *_REACHED_BY_CHECKS):
+                    if _decode_address(address) in (ip, *_REACHED_BY_CHECKS):
                         by_port[int(port, 16)] = Listener(int(columns[_UID]), int(columns[_INODE]))
     return by_port
 
 
-def describe(listener: Listener) -> str:
+def describe_listener(listener: Listener) -> str:
     """Return the name, pid and user of the program that owns a listener, or only its user if it cannot be found.
 
     The program's arguments are left out, because they may contain the secrets of another Marathon group.
@@ -73,20 +73,20 @@ def describe(listener: Listener) -> str:
 
     for pid in filter(str.isdecimal, os.listdir("/proc")):
         with suppress(OSError):  # it has ended, or this agent is not root
-            if any(_target(link) == f"socket:[{listener.inode}]" for link in Path("/proc", pid, "fd").iterdir()):
+            if any(_read_link(link) == f"socket:[{listener.inode}]" for link in Path("/proc", pid, "fd").iterdir()):
                 name = Path("/proc", pid, "comm").read_text(errors="replace").strip()
                 return f"{name} (pid {pid}, user {user})"
     return f"a program of the user {user}"
 
 
-def _target(link: Path) -> str:
+def _read_link(link: Path) -> str:
     try:
         return os.readlink(link)
     except OSError:  # it was closed a moment ago
         return ""
 
 
-def _readable(address: str) -> str:
+def _decode_address(address: str) -> str:
     """Return the usual text form of an IP address from /proc/net/tcp or tcp6.
 
     The tables show each 32 bits of an address as a hexadecimal number in the host's byte order.

@@ -30,20 +30,20 @@ class LocalCopies:
         self._work_dir = work_dir
         self._checkpointed = checkpointed
 
-    async def places(self) -> list[Path]:
-        return self._folders()
+    async def list_places(self) -> list[Path]:
+        return self._find_copies()
 
-    async def garbage(self, kind: Kind) -> list[Garbage]:
+    async def list_garbage(self, kind: Kind) -> list[Garbage]:
         """Return the copies, as garbage of the requested kind.
 
         A copy whose script has died counts as a cached file, the cheapest kind. A copy that is still in use is listed
         for every kind, as an item that cannot be removed yet. That makes the collector wait instead of deleting
         something more valuable.
         """
-        copies = [Garbage(kind, folder.name, (folder.parent,), _removal(folder)) for folder in self._folders()]
+        copies = [Garbage(kind, folder.name, (folder.parent,), _make_remover(folder)) for folder in self._find_copies()]
         return [copy for copy in copies if kind is Kind.CACHED_FILE or copy.remove is None]
 
-    def _folders(self) -> list[Path]:
+    def _find_copies(self) -> list[Path]:
         """Return the folders of all copies, in the work directory and on the disks of volumes.
 
         MOUNT disks are skipped. The root of such a disk is the volume itself, where its task may create any name.
@@ -56,7 +56,7 @@ class LocalCopies:
         return folders
 
 
-def _removal(folder: Path) -> Callable[[], Awaitable[None]] | None:
+def _make_remover(folder: Path) -> Callable[[], Awaitable[None]] | None:
     """Return a function that deletes a leftover copy, or None if the copy is still locked by its script."""
     try:
         descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)

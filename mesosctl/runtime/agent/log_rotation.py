@@ -63,7 +63,7 @@ class Limit(msgspec.Struct, frozen=True):
     kept: int
 
 
-def limits(container_logger: str | None, modules: str | None) -> dict[str, Limit]:
+def parse_logger_limits(container_logger: str | None, modules: str | None) -> dict[str, Limit]:
     """Return the limits for "stdout" and "stderr" from the flags `--container_logger` and `--modules`.
 
     The result is empty if no logger is configured. Raises ValueError if a flag is invalid.
@@ -85,10 +85,10 @@ def limits(container_logger: str | None, modules: str | None) -> dict[str, Limit
         if module.name == LOGGER
         for parameter in module.parameters
     }
-    return {name: _limit(name, parameters) for name in ("stdout", "stderr")}
+    return {name: _parse_limit(name, parameters) for name in ("stdout", "stderr")}
 
 
-def equal_limits(size: int | None, files: int) -> dict[str, Limit]:
+def make_equal_limits(size: int | None, files: int) -> dict[str, Limit]:
     """Return the same limit for "stdout" and "stderr", or no limits without a size.
 
     `files` is the number of files to keep, including the current one.
@@ -96,12 +96,12 @@ def equal_limits(size: int | None, files: int) -> dict[str, Limit]:
     return dict.fromkeys(("stdout", "stderr"), Limit(size, files - 1)) if size else {}
 
 
-def _limit(name: str, parameters: dict[str, str]) -> Limit:
+def _parse_limit(name: str, parameters: dict[str, str]) -> Limit:
     rotate = _ROTATE.search(parameters.get(f"logrotate_{name}_options", ""))
     return Limit(parse_size(parameters.get(f"max_{name}_size", _DEFAULT_SIZE)), int(rotate[1]) if rotate else 0)
 
 
-async def keep_bounded(limits: dict[str, Limit], directories: Callable[[], Iterable[str]]) -> None:
+async def keep_rotating(limits: dict[str, Limit], directories: Callable[[], Iterable[str]]) -> None:
     """Check the output files in the given sandboxes every second, and rotate those that are too large.
 
     Returns only if there are no limits.

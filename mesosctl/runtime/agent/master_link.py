@@ -23,7 +23,7 @@ from yarl import URL
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.clock import Clock, Timer
-from mesosctl.runtime.coordination.detection import SESSION_TIMEOUT_SECONDS, detect, endpoint
+from mesosctl.runtime.coordination.detection import SESSION_TIMEOUT_SECONDS, detect, format_endpoint
 from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.protocol.recordio import RecordDecoder, frame
@@ -57,20 +57,20 @@ _decoder: msgspec.json.Decoder[agent_protocol.ToAgent] = msgspec.json.Decoder(ag
 class ConnectedAgent(Protocol):
     """The methods of `Agent` that the connection calls."""
 
-    def registration(self) -> agent_protocol.Register: ...
+    def make_registration(self) -> agent_protocol.Register: ...
 
-    def registered(self, agent_id: AgentID, master: MasterInfo) -> None: ...
+    def on_registered(self, agent_id: AgentID, master: MasterInfo) -> None: ...
 
-    def disconnected(self) -> None: ...
+    def on_disconnected(self) -> None: ...
 
-    def from_master(self, message: agent_protocol.ToAgent) -> None: ...
+    def handle_master_message(self, message: agent_protocol.ToAgent) -> None: ...
 
 
 class AgentRefusedError(Exception):
     """The master refused this agent, which must stop."""
 
 
-def spread(backoff_factor: float, cluster_size: int | None) -> float:
+def compute_initial_backoff(backoff_factor: float, cluster_size: int | None) -> float:
     """Return the longest wait, in seconds, before the first attempt to connect to a new leader."""
     if cluster_size is None:
         return backoff_factor
@@ -123,7 +123,7 @@ class MasterLink:
         self._outgoing: asyncio.Queue[agent_protocol.FromAgent] | None = None
         self._watchdog: Timer | None = None
         self._response: aiohttp.ClientResponse | None = None
-        self._leaves = False
+        self._is_leaving = False
         self._was_registered = False
         self.withheld = agent_protocol.Withheld()
 
@@ -142,7 +142,7 @@ class MasterLink:
 
         Whatever must not be lost is sent again after the next registration.
         """
-        self._leaves = self._leaves or isinstance(message, agent_protocol.Unregister)
+        self._is_leaving = self._is_leaving or isinstance(message, agent_protocol.Unregister)
         if self._outgoing is not None:
             self._outgoing.put_nowait(message)
 
@@ -171,32 +171,32 @@ class MasterLink:
 
                     if leader := next_leader.result():
                         await _cancel(connection)
-                        log.info("The leading master is %s", endpoint(leader))
-                        connection = asyncio.create_task(self._follow(session, leader))
+                        log.info("The leading master is %s", format_endpoint(leader))
+                        connection = asyncio.create_task(self._stay_connected(session, leader))
                     next_leader = asyncio.create_task(anext(leaders))
             finally:
                 await _cancel(connection)
                 await _cancel(next_leader)
 
-    async def _follow(self, session: aiohttp.ClientSession, master: MasterInfo) -> None:
+    async def _stay_connected(self, session: aiohttp.ClientSession, master: MasterInfo) -> None:
         """Connect to one master, and reconnect with a growing random delay whenever the connection ends.
 
         Never returns. Raises AgentRefusedError if the master refuses the agent.
         """
-        url = self._url = f"http://{endpoint(master)}{agent_protocol.PATH}"
+        url = self._url = f"http://{format_endpoint(master)}{agent_protocol.PATH}"
         self._is_elected = bool(master.id)
         self._hostname = master.hostname
-        limit = spread(self._backoff_factor, self._cluster_size)
+        limit = compute_initial_backoff(self._backoff_factor, self._cluster_size)
 
         while True:
             await asyncio.sleep(random.uniform(0, min(limit, MAX_BACKOFF_SECONDS)))
             # An agent that has unregistered waits here forever. If it registered again, it would get new tasks.
-            if self._leaves:
+            if self._is_leaving:
                 await asyncio.Event().wait()
 
             limit *= 2
             try:
-                if await self._connection(session):
+                if await self._run_connection(session):
                     limit = self._backoff_factor
             except (aiohttp.ClientError, OSError, TimeoutError, msgspec.MsgspecError, ValueError) as error:
                 log.warning("Lost the master at %s: %s", self._url, error or type(error).__name__)
@@ -211,7 +211,7 @@ class MasterLink:
             finally:
                 self._outgoing = None
 
-    async def _connection(self, session: aiohttp.ClientSession) -> bool:
+    async def _run_connection(self, session: aiohttp.ClientSession) -> bool:
         """Open one connection, and exchange messages until it ends. Returns whether the agent got registered on it.
 
         A redirect or an error status ends the attempt at once.
@@ -219,7 +219,7 @@ class MasterLink:
         headers = {"Content-Type": "application/json", "Accept": "application/json"}
         outgoing: asyncio.Queue[agent_protocol.FromAgent] = asyncio.Queue()
         admitted = asyncio.Event()
-        body = self._messages(outgoing, admitted)
+        body = self._stream_messages(outgoing, admitted)
         async with asyncio.timeout(USUAL_PING_SECONDS * MISSED_PINGS):
             answer = await self._post(session, body, headers)
 
@@ -236,11 +236,11 @@ class MasterLink:
 
             self._response = response
             try:
-                return await self._read(response, admitted)
+                return await self._read_messages(response, admitted)
             finally:
                 if self._watchdog:
                     self._watchdog.cancel()
-                self._agent.disconnected()
+                self._agent.on_disconnected()
                 response.close()
 
     async def _post(
@@ -248,7 +248,7 @@ class MasterLink:
     ) -> aiohttp.ClientResponse:
         """Send the request to the master, with TLS or without, and return the response once its headers are in."""
         url = URL(self._url)
-        tls = await self._tls.settings(url.host or "", url.port or 0)
+        tls = await self._tls.choose_settings(url.host or "", url.port or 0)
         url = url.with_scheme("https" if tls else "http")
         self._url = str(url)
 
@@ -265,10 +265,10 @@ class MasterLink:
             raise
         except aiohttp.ClientError:
             # The master was reached, but may expect the other protocol. Probe it before the next attempt.
-            self._tls.failed()
+            self._tls.record_failure()
             raise
 
-    async def _messages(
+    async def _stream_messages(
         self, outgoing: asyncio.Queue[agent_protocol.FromAgent], admitted: asyncio.Event
     ) -> AsyncIterator[bytes]:
         """Yield the request body: the registration first, and all other messages once the master has admitted the
@@ -276,7 +276,7 @@ class MasterLink:
         """
         self._outgoing = outgoing
         registration = msgspec.structs.replace(
-            self._agent.registration(),
+            self._agent.make_registration(),
             delegation_key=self._delegation_key,
             withheld=self.withheld,
             was_registered=self._was_registered,
@@ -286,7 +286,7 @@ class MasterLink:
         while True:
             yield frame(_encoder.encode(await outgoing.get()))
 
-    async def _read(self, response: aiohttp.ClientResponse, admitted: asyncio.Event) -> bool:
+    async def _read_messages(self, response: aiohttp.ClientResponse, admitted: asyncio.Event) -> bool:
         """Handle the master's messages until it closes the connection. Returns whether it had admitted the agent.
 
         Messages about the connection itself are handled here, and the others go to the agent. Raises AgentRefusedError
@@ -294,7 +294,7 @@ class MasterLink:
         """
         records = RecordDecoder()
         ping_seconds = USUAL_PING_SECONDS
-        self._expect_ping(ping_seconds, response)
+        self._reset_watchdog(ping_seconds, response)
 
         async for chunk in response.content.iter_any():
             for record in records.feed(chunk):
@@ -305,7 +305,7 @@ class MasterLink:
                         self._was_registered = True
                         admitted.set()
                         log.info("Registered as %s", message.agent_id.value)
-                        self._agent.registered(message.agent_id, message.master)
+                        self._agent.on_registered(message.agent_id, message.master)
                     case agent_protocol.Refused():
                         raise AgentRefusedError(message.reason)
                     case agent_protocol.Ping():
@@ -313,13 +313,13 @@ class MasterLink:
                     case agent_protocol.SchedulerMessage() if message.executor_id.value in self.recipients:
                         self.recipients[message.executor_id.value](message)
                     case _:
-                        self._agent.from_master(message)
-                self._expect_ping(ping_seconds, response)
+                        self._agent.handle_master_message(message)
+                self._reset_watchdog(ping_seconds, response)
 
         log.warning("The master at %s closed the connection", self._url)
         return admitted.is_set()
 
-    def _expect_ping(self, ping_seconds: float, response: aiohttp.ClientResponse) -> None:
+    def _reset_watchdog(self, ping_seconds: float, response: aiohttp.ClientResponse) -> None:
         """Restart the timer that closes the connection when the master has been silent for too long."""
         if self._watchdog:
             self._watchdog.cancel()

@@ -16,17 +16,17 @@ from aiohttp import web
 
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.records import ExecutorRecord
-from mesosctl.runtime.agent.statistics import running
+from mesosctl.runtime.agent.statistics import list_running_executors
 from mesosctl.runtime.http.authentication import Principal
-from mesosctl.runtime.http.local_peers import Endpoint, local_peer
-from mesosctl.runtime.process.processes import descendants
+from mesosctl.runtime.http.local_peers import Endpoint, find_local_peer
+from mesosctl.runtime.process.processes import find_descendants
 
 
 class OwnExecutors:
     def __init__(self, agent: Agent) -> None:
         self._agent = agent
 
-    def at(self, peer: Endpoint, own: Endpoint) -> Principal | None:
+    def identify_peer(self, peer: Endpoint, own: Endpoint) -> Principal | None:
         """Return the executor at the other end of a connection, or None if it is not one of this agent's.
 
         `peer` and `own` are the remote and the local address of the connection.
@@ -36,44 +36,48 @@ class OwnExecutors:
         if peer[0] != own[0] and not peer[0].startswith("127."):
             return None  # it comes from another host
 
-        other_end = local_peer(peer, own)
+        other_end = find_local_peer(peer, own)
         if other_end is None:
             return None
 
         socket_link = f"socket:[{other_end.inode}]"
-        for executor in running(self._agent):
-            if any(socket_link in _files(pid) for pid in _processes(executor)):
+        for executor in list_running_executors(self._agent):
+            if any(socket_link in _list_open_files(pid) for pid in _list_trusted_processes(executor)):
                 framework_id = executor.info.framework_id
                 of_framework = f" of framework {framework_id.value}" if framework_id else ""
                 return Principal(f"executor {executor.id}{of_framework}", executor.container_id)
         return None
 
-    def caller(self, request: web.Request) -> Principal | None:
+    def identify_caller(self, request: web.Request) -> Principal | None:
         """Return the executor that sent a request, or None if it came from somebody else."""
         if request.transport is None:
             return None
         peer, own = (request.transport.get_extra_info(name) for name in ("peername", "sockname"))
-        return self.at(peer[:2], own[:2]) if peer and own else None
+        return self.identify_peer(peer[:2], own[:2]) if peer and own else None
 
-    def has(self, connection: socket.socket) -> bool:
+    def is_from_executor(self, connection: socket.socket) -> bool:
         """Check whether an accepted connection comes from an executor."""
         try:
-            return self.at(connection.getpeername()[:2], connection.getsockname()[:2]) is not None
+            return self.identify_peer(connection.getpeername()[:2], connection.getsockname()[:2]) is not None
         except OSError:  # it is closed
             return False
 
 
-def _processes(executor: ExecutorRecord) -> Iterable[int]:
+def _list_trusted_processes(executor: ExecutorRecord) -> Iterable[int]:
     """Return the processes that may speak for an executor.
 
     For a built-in executor that is only its own process. For a custom one it is every process of its container.
     """
     if executor.pid is None:
         return ()
-    return (_process_of(executor.pid),) if executor.is_built_in else (executor.pid, *descendants(executor.pid))
+    return (
+        (_find_executor_process(executor.pid),)
+        if executor.is_built_in
+        else (executor.pid, *find_descendants(executor.pid))
+    )
 
 
-def _process_of(pid: int) -> int:
+def _find_executor_process(pid: int) -> int:
     """Return the pid of the executor in the container whose first process is `pid`.
 
     That is `pid` itself, unless it has created a pid namespace. Then its child is the namespace's init, which only
@@ -92,7 +96,7 @@ def _first_child(pid: int) -> int:
         return int(file.read().split()[0])
 
 
-def _files(pid: int) -> Iterable[str]:
+def _list_open_files(pid: int) -> Iterable[str]:
     """Return what a process's file descriptors point to, such as `socket:[123]`. It is empty if the process is gone."""
     folder = f"/proc/{pid}/fd"
     targets = []

@@ -31,7 +31,7 @@ class PrivateImages:
     def may_use(self, image: str, owner: str) -> bool:
         return image not in self._groups or _group_of(owner) in self._groups[image]
 
-    def admit(self, image: str, owner: str, *, was_cached: bool) -> None:
+    def record_private_pull(self, image: str, owner: str, *, was_cached: bool) -> None:
         """Record that an owner has pulled an image with its task's own credentials. Raises OSError.
 
         An image that was already cached and open to everybody stays open.
@@ -40,7 +40,7 @@ class PrivateImages:
             self._groups.setdefault(image, set()).add(_group_of(owner))
             write_durably(self._path, msgspec.json.encode(self._groups))
 
-    def publish(self, image: str) -> None:
+    def record_public_pull(self, image: str) -> None:
         """Open an image to everybody, because it was pulled with the agent's credentials or with none.
 
         Any task could repeat such a pull. Raises OSError.

@@ -24,13 +24,13 @@ from mesosctl.runtime.agent.containers import Containers
 from mesosctl.runtime.agent.core import Agent, Settings
 from mesosctl.runtime.agent.drivers.receiver import ExecutorDrivers
 from mesosctl.runtime.agent.effects import AgentEffects
-from mesosctl.runtime.agent.endpoints import routes
-from mesosctl.runtime.agent.environment import write_tls
+from mesosctl.runtime.agent.endpoints import make_routes
+from mesosctl.runtime.agent.environment import write_tls_file
 from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams
 from mesosctl.runtime.agent.group_accounts import is_host_user
 from mesosctl.runtime.agent.journal import Journal, WriteAheadEffects
 from mesosctl.runtime.agent.local_copies import LocalCopies
-from mesosctl.runtime.agent.log_rotation import equal_limits, keep_bounded, limits
+from mesosctl.runtime.agent.log_rotation import keep_rotating, make_equal_limits, parse_logger_limits
 from mesosctl.runtime.agent.master_link import AgentRefusedError, MasterLink
 from mesosctl.runtime.agent.nested import NestedContainers
 from mesosctl.runtime.agent.own_executors import OwnExecutors
@@ -40,13 +40,13 @@ from mesosctl.runtime.agent.recovery import (
     RecoveredState,
     RecoveryError,
     RecoveryGate,
-    forget,
+    forget_agent_id,
     kill_orphans,
     take_over,
 )
 from mesosctl.runtime.agent.reserve import Reserve, is_full
 from mesosctl.runtime.agent.sandbox_gc import SandboxGc
-from mesosctl.runtime.agent.security import authentication, executor_tokens, headers_to_master
+from mesosctl.runtime.agent.security import configure_authentication, load_executor_tokens, make_master_headers
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.background import keep_running, start_essential
 from mesosctl.runtime.clock import LoopClock
@@ -56,12 +56,12 @@ from mesosctl.runtime.http.audit import AuditLog
 from mesosctl.runtime.http.authentication import Access
 from mesosctl.runtime.http.browsers import BrowserCheck
 from mesosctl.runtime.http.connections import ConnectionLimits, Connections
-from mesosctl.runtime.http.server import application, serve, without_jsonp
+from mesosctl.runtime.http.server import create_application, serve, without_jsonp
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.resources import ResourcesError
 from mesosctl.runtime.server_address import ServerAddress
 from mesosctl.runtime.stored_data import UNKNOWN_FORMAT_STATUS, UnknownFormatError
-from mesosctl.runtime.tls import Tls, tls
+from mesosctl.runtime.tls import Tls, load_server_tls
 from mesosctl.runtime.tls_validity import is_out_of_date
 
 PROGRAM = "mesos-agent"
@@ -88,17 +88,19 @@ async def run(flags: AgentFlags) -> None:
     info = AgentInfo(
         hostname=address.hostname,
         port=address.port,
-        resources=host.resources(flags.resources, flags.work_dir).messages(),
-        attributes=host.attributes(flags.attributes),
+        resources=host.detect_resources(flags.resources, flags.work_dir).to_messages(),
+        attributes=host.parse_attributes(flags.attributes),
         domain=flags.domain,
     )
-    tls_settings = tls(os.environ)
+    tls_settings = load_server_tls(os.environ)
     clock = LoopClock()
     began = clock.monotonic()
-    log_limits = limits(flags.container_logger, flags.modules) or equal_limits(flags.task_log_size, flags.log_files)
+    log_limits = parse_logger_limits(flags.container_logger, flags.modules) or make_equal_limits(
+        flags.task_log_size, flags.log_files
+    )
 
-    tokens = executor_tokens(flags)
-    auth = authentication(flags, tokens)
+    tokens = load_executor_tokens(flags)
+    auth = configure_authentication(flags, tokens)
     auth.delegation_key = secrets.token_hex(32)
     audit = AuditLog("agent")
 
@@ -118,7 +120,7 @@ async def run(flags: AgentFlags) -> None:
     for warning in tls_settings.warnings if tls_settings else ():
         log.warning("%s", warning)
     try:
-        write_tls(flags.work_dir, os.environ)
+        write_tls_file(flags.work_dir, os.environ)
     except OSError as error:  # the disk may be full, and the agent makes room only later
         log.warning("Cannot pass the changed TLS settings to running executors: %s", error)
 
@@ -134,7 +136,7 @@ async def run(flags: AgentFlags) -> None:
             agent,
             clock,
             flags.zk_session_timeout,
-            headers_to_master(flags),
+            make_master_headers(flags),
             tls_settings.client if tls_settings else None,
             auth.delegation_key,
         )
@@ -157,10 +159,12 @@ async def run(flags: AgentFlags) -> None:
     # Start the HTTP server. The gate rejects or delays requests until the agent has recovered.
     gate = RecoveryGate(PREFIX)
     usage, sessions = containers.usage, containers.docker_sessions
-    app = application(PREFIX, routes(agent, api, nested, volumes, flags, address, clock, usage, metrics, sessions))
+    app = create_application(
+        PREFIX, make_routes(agent, api, nested, volumes, flags, address, clock, usage, metrics, sessions)
+    )
     browsers = BrowserCheck((address.hostname,), flags.browser_hosts)
     own_executors = OwnExecutors(agent)
-    auth.by_connection = own_executors.caller
+    auth.by_connection = own_executors.identify_caller
     # The gate comes before authentication, which needs to know the recovered executors.
     app.middlewares.extend((audit.middleware(), browsers.middleware(), gate.middleware(), auth.middleware()))
     if flags.jsonp is False:
@@ -177,9 +181,13 @@ async def run(flags: AgentFlags) -> None:
     )
     port = address.listen_port
     connections = Connections(
-        ConnectionLimits.of(flags), needs_login=bool(auth.required), checks_executors=Access.EXECUTOR in auth.required
+        ConnectionLimits.from_flags(flags),
+        needs_login=bool(auth.required),
+        checks_executors=Access.EXECUTOR in auth.required,
     )
-    runner = await serve(app, address.listen_ip, port, tls_settings, drivers.receive, own_executors.has, connections)
+    runner = await serve(
+        app, address.listen_ip, port, tls_settings, drivers.receive, own_executors.is_from_executor, connections
+    )
     log.info("Agent is listening on %s:%d with %s", address.listen_ip, address.listen_port, info.hostname)
 
     try:
@@ -194,7 +202,7 @@ async def run(flags: AgentFlags) -> None:
 
         if flags.recover != CLEANUP:
             containers.start()
-            containers.withholding.volumes_changed()
+            containers.withholding.on_volumes_changed()
             gate.open()
             drivers.start()
             recovery_metrics["slave/recovery_time_secs"] = clock.monotonic() - began
@@ -204,7 +212,7 @@ async def run(flags: AgentFlags) -> None:
                 volumes.run,
                 containers.prune_images,
                 containers.watch_engine,
-                partial(keep_bounded, log_limits, containers.sandboxes),
+                partial(keep_rotating, log_limits, containers.list_active_sandboxes),
                 containers.withholding.run,
             )
             await _serve(flags, agent, containers, *background_loops)
@@ -232,7 +240,7 @@ async def _take_over(flags: AgentFlags, info: AgentInfo, reserve: Reserve, colle
         try:
             return await asyncio.to_thread(reserve.spend, partial(take_over, flags, info))
         except OSError as error:
-            if not (is_full(error) and await collector.give_up_one(work_dir)):
+            if not (is_full(error) and await collector.delete_cheapest_valuable(work_dir)):
                 raise
 
 
@@ -240,7 +248,7 @@ def _recover(flags: AgentFlags, agent: Agent, nested: NestedContainers, recovere
     """Restore the previous agent's executors and nested containers, and kill its other processes. Raises OSError."""
     agent.recover(recovered)
     nested.recover({executor.container_id for _, executor in agent.registry.executors() if executor.pid is not None})
-    kill_orphans(flags.work_dir, agent.registry.directories())
+    kill_orphans(flags.work_dir, agent.registry.list_sandboxes())
 
 
 async def _serve(
@@ -273,7 +281,7 @@ async def _serve(
             await connection
     except AgentRefusedError:
         containers.destroy_all()
-        forget(flags.work_dir)
+        forget_agent_id(flags.work_dir)
         raise
     finally:
         for chore in chores:
@@ -291,7 +299,7 @@ async def _stop_tasks(agent: Agent, containers: Containers, connection: asyncio.
     """Stop all tasks because the host is shutting down, and then stop the agent."""
     shutdown = agent.host_shutdown
     shutdown.begin()
-    containers.withholding.host_is_stopping()
+    containers.withholding.on_host_stopping()
 
     await _wait_until(lambda: shutdown.are_tasks_stopped, host_shutdown.LONGEST_SECONDS)
     await _wait_until(lambda: shutdown.is_reported, _REPORT_SECONDS)
@@ -312,14 +320,14 @@ async def _clean_up(flags: AgentFlags, agent: Agent, containers: Containers) -> 
     containers.destroy_all()
     while agent.missing:
         await asyncio.sleep(_RECOVERY_POLL_SECONDS)
-    forget(flags.work_dir)
+    forget_agent_id(flags.work_dir)
 
 
 def _leave(flags: AgentFlags, containers: Containers, connection: asyncio.Task[None]) -> None:
     """Report to the master that this agent leaves for good, and end its tasks."""
     containers.master.send(agent_protocol.Unregister())
     containers.destroy_all()
-    forget(flags.work_dir)
+    forget_agent_id(flags.work_dir)
     asyncio.get_running_loop().call_later(1.0, connection.cancel)
 
 

@@ -14,11 +14,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from mesosctl.runtime.agent.authorized_view import sees_container
+from mesosctl.runtime.agent.authorized_view import may_view_container
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.nested import NestedContainers
 from mesosctl.runtime.agent.records import ExecutorRecord
-from mesosctl.runtime.agent.statistics import Usage, running
+from mesosctl.runtime.agent.statistics import Usage, list_running_executors
 from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 
@@ -26,7 +26,7 @@ Json = dict[str, Any]
 _INTERVAL = 1.0
 
 
-async def real_use(
+async def measure_usage(
     agent: Agent, nested: NestedContainers, usage: Usage, permit: Permit, work_dir: str, *, containers: bool
 ) -> Json:
     """Return the host's usage as JSON. This takes a second, because CPU usage is measured between two samples.
@@ -35,44 +35,50 @@ async def real_use(
     nested directly in those. Only the nested ones have a `container_id`.
     """
     executors = {
-        record.container_id: record for record in running(agent) if containers and sees_container(agent, permit, record)
+        record.container_id: record
+        for record in list_running_executors(agent)
+        if containers and may_view_container(agent, permit, record)
     }
     inner = [child for child in nested.running() if child.id.parent and child.id.parent.value in executors]
 
-    async def sample() -> tuple[float, tuple[int, int], Mapping[str, ResourceStatistics]]:
+    async def take_sample() -> tuple[float, tuple[int, int], Mapping[str, ResourceStatistics]]:
         """Return the current time, the host's CPU ticks, and the statistics of each container."""
-        now, ticks = time.monotonic(), _cpu_ticks()
+        now, ticks = time.monotonic(), _read_cpu_ticks()
         used = await asyncio.to_thread(nested.usage, inner)
         return now, ticks, used | dict(await usage(list(executors.values())))
 
-    began, (busy_before, all_before), before = await sample()
+    began, (busy_before, all_before), before = await take_sample()
     await asyncio.sleep(_INTERVAL)
-    ended, (busy, all_ticks), after = await sample()
+    ended, (busy, all_ticks), after = await take_sample()
 
-    def view(executor: ExecutorRecord, container: str) -> Json:
+    def describe_container(executor: ExecutorRecord, container: str) -> Json:
         first, last = _cpu_seconds(before.get(container)), _cpu_seconds(used := after.get(container))
         return {
             "framework_id": executor.info.framework_id and executor.info.framework_id.value,
             "executor_id": executor.id,
             "container_id": None if container == executor.container_id else container,
             "cpus": None if first is None or last is None else max(last - first, 0) / (ended - began),
-            "mem_bytes": used and _task_memory(executor, used),
+            "mem_bytes": used and _estimate_task_memory(executor, used),
             "disk_bytes": used and used.disk_used_bytes,
         }
 
-    cpus, memory, disk = os.cpu_count() or 1, _memory(), shutil.disk_usage(work_dir)
+    cpus, memory, disk = os.cpu_count() or 1, _read_meminfo(), shutil.disk_usage(work_dir)
     return {
         "cpus": {"used": cpus * (busy - busy_before) / max(all_ticks - all_before, 1), "total": cpus},
         "mem_bytes": {"used": memory["MemTotal"] - memory["MemAvailable"], "total": memory["MemTotal"]},
         "disk_bytes": {"used": disk.used, "total": disk.used + disk.free},
         "containers": [
-            *(view(executor, container) for container, executor in executors.items()),
-            *(view(executors[child.id.parent.value], child.id.value) for child in inner if child.id.parent),
+            *(describe_container(executor, container) for container, executor in executors.items()),
+            *(
+                describe_container(executors[child.id.parent.value], child.id.value)
+                for child in inner
+                if child.id.parent
+            ),
         ],
     }
 
 
-def _task_memory(executor: ExecutorRecord, used: ResourceStatistics) -> int | None:
+def _estimate_task_memory(executor: ExecutorRecord, used: ResourceStatistics) -> int | None:
     """Return the bytes of memory that count against a container's limit, or None if that is not known.
 
     The page cache is left out, because the kernel drops it when the container reaches its limit.
@@ -95,7 +101,7 @@ def _cpu_seconds(used: ResourceStatistics | None) -> float | None:
     return used.cpus_user_time_secs + (used.cpus_system_time_secs or 0)
 
 
-def _cpu_ticks() -> tuple[int, int]:
+def _read_cpu_ticks() -> tuple[int, int]:
     """Return how many clock ticks the host's processors have been busy since boot, and how many have passed in all."""
     with open("/proc/stat") as file:
         user, nice, system, idle, waiting, *others = map(int, file.readline().split()[1:9])
@@ -103,7 +109,7 @@ def _cpu_ticks() -> tuple[int, int]:
     return busy, busy + idle + waiting
 
 
-def _memory() -> dict[str, int]:
+def _read_meminfo() -> dict[str, int]:
     """Return the figures of /proc/meminfo by name, in bytes."""
     lines = (line.split() for line in Path("/proc/meminfo").read_text().splitlines())
     return {name.rstrip(":"): int(kilobytes) * 1024 for name, kilobytes, *_ in lines}

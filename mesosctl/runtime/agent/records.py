@@ -39,7 +39,7 @@ class TaskRecord:
 
     @cached_property
     def resources(self) -> Resources:
-        return Resources.of(self.info.resources)
+        return Resources.from_messages(self.info.resources)
 
     @property
     def state(self) -> TaskState:
@@ -164,7 +164,7 @@ class ExecutorRecord:
             for task in self.tasks():
                 yield from task.info.resources
 
-    def held(self) -> Resources:
+    def sum_resources(self) -> Resources:
         """Return the total resources of the executor and its active tasks. A terminated executor has none."""
         if self.state is ExecutorState.TERMINATED:
             return Resources()
@@ -173,7 +173,7 @@ class ExecutorRecord:
     @cached_property
     def own_resources(self) -> Resources:
         """The resources of the executor itself, without those of its tasks."""
-        return Resources.of(self.info.resources)
+        return Resources.from_messages(self.info.resources)
 
     def user_of(self, task: TaskRecord) -> str | None:
         """Return the user that a task runs as, or None for the agent's own user."""
@@ -231,19 +231,19 @@ class FrameworkRecord:
     @property
     def dropped_state(self) -> TaskState:
         """The state of a task that never reached its executor."""
-        return TaskState.TASK_DROPPED if self._can(_Capability.PARTITION_AWARE) else TaskState.TASK_LOST
+        return TaskState.TASK_DROPPED if self._has_capability(_Capability.PARTITION_AWARE) else TaskState.TASK_LOST
 
     @property
     def gone_state(self) -> TaskState:
         """The state of a task that has ended together with its host."""
-        return TaskState.TASK_GONE if self._can(_Capability.PARTITION_AWARE) else TaskState.TASK_LOST
+        return TaskState.TASK_GONE if self._has_capability(_Capability.PARTITION_AWARE) else TaskState.TASK_LOST
 
     @property
     def knows_killing(self) -> bool:
         """Whether the framework understands the state TASK_KILLING."""
-        return self._can(_Capability.TASK_KILLING_STATE)
+        return self._has_capability(_Capability.TASK_KILLING_STATE)
 
-    def _can(self, capability_type: FrameworkInfo.Capability.Type) -> bool:
+    def _has_capability(self, capability_type: FrameworkInfo.Capability.Type) -> bool:
         return any(capability.type is capability_type for capability in self.info.capabilities)
 
 

@@ -65,27 +65,27 @@ class Reserve:
             try:
                 return write()
             except OSError as error:
-                if not is_full(error) or not self._give_up():
+                if not is_full(error) or not self._release_step():
                     raise
 
-    def _give_up(self) -> bool:
+    def _release_step(self) -> bool:
         """Release some space and some inodes. Returns False if there was nothing left to release.
 
         Both are released because the error does not say which of the two has run out.
         """
-        had_blocks, had_inodes = self._give_up_blocks(), self._give_up_inodes()
+        had_blocks, had_inodes = self._release_blocks(), self._release_inodes()
         if had_blocks or had_inodes:
             log.warning("The disk is full: using the space reserved for checkpoints in %s", self._path)
         return had_blocks or had_inodes
 
-    def _give_up_blocks(self) -> bool:
+    def _release_blocks(self) -> bool:
         with suppress(OSError):
             if size := self._path.stat().st_size:
                 os.truncate(self._path, max(size - SIZE // _STEPS, 0))
                 return True
         return False
 
-    def _give_up_inodes(self) -> bool:
+    def _release_inodes(self) -> bool:
         with suppress(OSError, ValueError):
             names = sorted(os.listdir(self._inodes), key=int, reverse=True)
             for name in names[: INODES // _STEPS]:

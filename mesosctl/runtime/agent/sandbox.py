@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import BinaryIO
 
-from mesosctl.runtime.process.user import account, identity
+from mesosctl.runtime.process.user import build_user_arguments, look_up_account
 from mesosctl.runtime.sandbox_files import directory_in_sandbox, open_in_sandbox
 
 LATEST = "latest"
@@ -38,7 +38,7 @@ def create_sandbox(path: str, owner: str | None, *, shielded: bool = False) -> N
     if shielded:
         directory.parent.chmod(0o700)
     if owner is not None:
-        entry = account(owner)
+        entry = look_up_account(owner)
         os.chown(directory, entry.pw_uid, entry.pw_gid)
 
     link = directory.parent / f".{LATEST}.{directory.name}"
@@ -46,12 +46,12 @@ def create_sandbox(path: str, owner: str | None, *, shielded: bool = False) -> N
     os.replace(link, directory.parent / LATEST)
 
 
-def let_in(path: str, user: str) -> None:
+def grant_group_access(path: str, user: str) -> None:
     """Give a sandbox to a user's primary group, whose members can then enter it, but not write to it.
 
     Raises OSError and LookupError.
     """
-    os.chown(path, -1, account(user).pw_gid)
+    os.chown(path, -1, look_up_account(user).pw_gid)
 
 
 @contextmanager
@@ -62,7 +62,7 @@ def directory_within(sandbox: str, path: Path, owner: str | None = None) -> Iter
     """
     os.makedirs(sandbox, exist_ok=True)
     with directory_in_sandbox(sandbox, str(path.relative_to(sandbox)), create=True) as directory:
-        if ids := identity(owner):
+        if ids := build_user_arguments(owner):
             os.chown(directory, ids["user"], ids["group"])
         yield directory
 
@@ -77,7 +77,7 @@ def link_within(sandbox: str, link: Path, target: Path | str) -> None:
 
 def open_output(directory: str, name: str, owner: str | None) -> BinaryIO:
     """Open a file for the output of a task, owned by the user `owner`. Raises OSError and LookupError."""
-    entry = None if owner is None else account(owner)
+    entry = None if owner is None else look_up_account(owner)
     file = os.fdopen(open_in_sandbox(directory, name, os.O_WRONLY | os.O_APPEND | os.O_CREAT), "ab")
     if entry is not None:
         os.fchown(file.fileno(), entry.pw_uid, entry.pw_gid)

@@ -18,7 +18,7 @@ from pathlib import Path
 from mesosctl.runtime import probe_names
 from mesosctl.runtime.agent.checkpoint import LATEST, META, Store, executor_folder, framework_folder, run_folder
 from mesosctl.runtime.agent.garbage import Garbage, Kind
-from mesosctl.runtime.agent.recovery import sandboxed
+from mesosctl.runtime.agent.recovery import iter_sandboxed_processes
 from mesosctl.runtime.agent.sandbox import LATEST as LATEST_RUN
 from mesosctl.runtime.agent.task_registry import TaskRegistry
 from mesosctl.runtime.agent.trees import delete_tree, empty_tree, measure_tree
@@ -103,7 +103,7 @@ class SandboxGc:
 
     async def expire(self) -> None:
         """Delete the sandboxes that have expired, and those of probes. Raises OSError if they cannot be listed."""
-        ended = await self._ended()
+        ended = await self._find_ended_sandboxes()
         oldest_kept = self._clock.now() - self._delay
         for sandbox, ended_at in ended.items():
             if ended_at <= oldest_kept or sandbox.is_of_probe:
@@ -112,10 +112,10 @@ class SandboxGc:
 
     # For the collector
 
-    async def places(self) -> tuple[Path, ...]:
+    async def list_places(self) -> tuple[Path, ...]:
         return (self._directory(),)
 
-    async def garbage(self, kind: Kind) -> list[Garbage]:
+    async def list_garbage(self, kind: Kind) -> list[Garbage]:
         """Return the old or the recent sandboxes of ended containers, oldest first.
 
         Before the agent has recovered, the registry cannot tell which containers have ended. Sandboxes without a
@@ -124,11 +124,11 @@ class SandboxGc:
         if kind not in (Kind.OLD_SANDBOX, Kind.RECENT_SANDBOX):
             return []
         if self.has_recovered:
-            ended, remove = await self._ended(), self._remove
+            ended, remove = await self._find_ended_sandboxes(), self._remove
         else:
-            ended, remove = await asyncio.to_thread(self._abandoned), _empty
+            ended, remove = await asyncio.to_thread(self._find_abandoned_sandboxes), _empty_sandbox
 
-        recent_since, places = self._clock.now() - _RECENT_SECONDS, await self.places()
+        recent_since, places = self._clock.now() - _RECENT_SECONDS, await self.list_places()
         return [
             Garbage(kind, str(sandbox.path), places, partial(remove, sandbox), partial(measure_tree, sandbox.path))
             for sandbox in sorted(ended, key=ended.__getitem__)
@@ -140,9 +140,9 @@ class SandboxGc:
         sandboxes = self._work_dir / "slaves"
         return sandboxes if os.path.isdir(sandboxes) else self._work_dir
 
-    async def _ended(self) -> dict[Sandbox, float]:
+    async def _find_ended_sandboxes(self) -> dict[Sandbox, float]:
         """Return the sandboxes whose containers are no longer in the registry, with the times when they ended."""
-        sandboxes = await asyncio.to_thread(self._changed)
+        sandboxes = await asyncio.to_thread(self._read_modification_times)
         ended = {
             sandbox: ended_at
             for sandbox, ended_at in sandboxes.items()
@@ -151,19 +151,19 @@ class SandboxGc:
         self._pending = len(ended)
         return ended
 
-    def _abandoned(self) -> dict[Sandbox, float]:
+    def _find_abandoned_sandboxes(self) -> dict[Sandbox, float]:
         """Return the sandboxes that hold files and in which no process runs, with their modification times."""
-        live = {os.path.realpath(directory) for _, directory in sandboxed()}
+        live = {os.path.realpath(directory) for _, directory in iter_sandboxed_processes()}
         return {
             sandbox: modified_at
-            for sandbox, modified_at in self._changed().items()
+            for sandbox, modified_at in self._read_modification_times().items()
             if os.path.realpath(sandbox.path) not in live and any(sandbox.path.iterdir())
         }
 
-    def _changed(self) -> dict[Sandbox, float]:
+    def _read_modification_times(self) -> dict[Sandbox, float]:
         """Return all sandboxes with their modification times."""
         times = {}
-        for path in _sandboxes(self._work_dir):
+        for path in _list_sandboxes(self._work_dir):
             with suppress(FileNotFoundError):
                 times[Sandbox(path)] = path.stat().st_mtime
         return times
@@ -183,9 +183,9 @@ class SandboxGc:
 
             self._removed += 1
             self._pending = max(self._pending - 1, 0)
-            self._clear(sandbox)
+            self._remove_parents_and_checkpoint(sandbox)
 
-    def _clear(self, sandbox: Sandbox) -> None:
+    def _remove_parents_and_checkpoint(self, sandbox: Sandbox) -> None:
         """After a sandbox was deleted, delete its parent folders if they are empty, and the matching checkpoints.
 
         If the last sandbox of an executor, a framework or an earlier agent id is gone, their whole checkpoint is
@@ -222,13 +222,13 @@ class SandboxGc:
         self._store.remove(checkpoints)
 
 
-def _sandboxes(work_dir: Path) -> Iterator[Path]:
+def _list_sandboxes(work_dir: Path) -> Iterator[Path]:
     for path in work_dir.glob("slaves/*/frameworks/*/executors/*/runs/*"):
         if path.is_dir() and not path.is_symlink():
             yield path
 
 
-async def _empty(sandbox: Sandbox) -> None:
+async def _empty_sandbox(sandbox: Sandbox) -> None:
     """Delete the content of a sandbox, but not the folder. Raises OSError.
 
     This is for an agent that has not read its checkpoints yet. The folder expires later, and its checkpoint with it.

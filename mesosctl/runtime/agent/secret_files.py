@@ -14,7 +14,7 @@ from pathlib import Path
 
 from mesosctl.runtime.agent.host import agent_key
 from mesosctl.runtime.agent.trees import delete_tree
-from mesosctl.runtime.process.user import identity
+from mesosctl.runtime.process.user import build_user_arguments
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.resources import Volume
 from mesosctl.runtime.secret_values import secret_data
@@ -61,7 +61,7 @@ class SecretFiles:
                 file.write(data)
                 if for_docker:
                     os.fchmod(file.fileno(), 0o444)
-                elif ids := identity(user):
+                elif ids := build_user_arguments(user):
                     os.fchown(file.fileno(), ids["user"], ids["group"])
             files[volume.container_path] = str(path)
         return files

@@ -19,7 +19,7 @@ from mesosctl.runtime.http.logins import Logins
 log = logging.getLogger(__name__)
 
 
-def executor_tokens(flags: AgentFlags) -> Tokens | None:
+def load_executor_tokens(flags: AgentFlags) -> Tokens | None:
     """Return the object that issues and checks executors' tokens, or None without `--jwt_secret_key`.
 
     Raises ValueError if the key cannot be read.
@@ -27,7 +27,7 @@ def executor_tokens(flags: AgentFlags) -> Tokens | None:
     return Tokens(read_secret_key(flags.jwt_secret_key)) if flags.jwt_secret_key else None
 
 
-def authentication(flags: AgentFlags, tokens: Tokens | None) -> Authentication:
+def configure_authentication(flags: AgentFlags, tokens: Tokens | None) -> Authentication:
     """Return which kinds of access (reading, writing, executor calls) need authentication, and the valid logins.
 
     If the agent has tokens and requires a login for writing, it requires tokens from executors too, unless
@@ -51,6 +51,6 @@ def authentication(flags: AgentFlags, tokens: Tokens | None) -> Authentication:
     return Authentication("agent", "/slave(1)", required, logins, flags.acls, tokens)
 
 
-def headers_to_master(flags: AgentFlags) -> dict[str, str]:
+def make_master_headers(flags: AgentFlags) -> dict[str, str]:
     """Return the headers that authenticate the agent to the master, if it has a credential. Raises ValueError."""
     return {hdrs.AUTHORIZATION: basic_header(read_credential(flags.credential))} if flags.credential else {}

@@ -32,7 +32,7 @@ class Shares:
         self._shares: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
 
     @asynccontextmanager
-    async def turn(self, owner: str) -> AsyncIterator[None]:
+    async def take_slot(self, owner: str) -> AsyncIterator[None]:
         """Wait until the owner has a free slot, and occupy it for the duration of the block."""
         share = self._shares.setdefault(owner, asyncio.Semaphore(self._size))
         async with share:

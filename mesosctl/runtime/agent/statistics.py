@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.records import ExecutorRecord, ExecutorState
 from mesosctl.runtime.clock import Clock
-from mesosctl.runtime.http.pieces import in_turns
+from mesosctl.runtime.http.pieces import map_in_turns
 from mesosctl.runtime.process import processes
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 
@@ -19,7 +19,7 @@ Usage = Callable[[Sequence[ExecutorRecord]], Awaitable[Mapping[str, ResourceStat
 _MB = 2**20
 
 
-def running(agent: Agent) -> list[ExecutorRecord]:
+def list_running_executors(agent: Agent) -> list[ExecutorRecord]:
     """Return the executors whose container has started and not yet exited."""
     return [
         executor
@@ -50,15 +50,15 @@ class SharedUsage:
         return {name: replace(used, timestamp=now) for name, used in (await self._usage(executors)).items()}
 
 
-async def statistics(executors: Sequence[ExecutorRecord], usage: Usage) -> list[ResourceStatistics]:
+async def collect_statistics(executors: Sequence[ExecutorRecord], usage: Usage) -> list[ResourceStatistics]:
     """Return the usage and the limits of each executor's container, in the order of `executors`."""
     used = await usage(executors)
-    return await in_turns(lambda executor: _with_held(executor, used[executor.container_id]), executors)
+    return await map_in_turns(lambda executor: _add_limits(executor, used[executor.container_id]), executors)
 
 
-def _with_held(executor: ExecutorRecord, used: ResourceStatistics) -> ResourceStatistics:
+def _add_limits(executor: ExecutorRecord, used: ResourceStatistics) -> ResourceStatistics:
     """Return the statistics with limits filled in from the resources that the executor and its tasks hold."""
-    held = executor.held()
+    held = executor.sum_resources()
     memory = int(held.scalar("mem") * _MB)
     return replace(
         used,
@@ -68,11 +68,11 @@ def _with_held(executor: ExecutorRecord, used: ResourceStatistics) -> ResourceSt
     )
 
 
-def usages_of_processes(pids: Iterable[int]) -> dict[int, ResourceStatistics]:
+def read_process_usage(pids: Iterable[int]) -> dict[int, ResourceStatistics]:
     """Return, by pid, the combined usage of each process and its descendants. `timestamp` is left at 0.
 
-    Processes that have exited are left out. This blocks, so do not call it in an event loop (see `processes.usages`).
-    Raises OSError.
+    Processes that have exited are left out. This blocks, so do not call it in an event loop (see
+    `processes.measure_sessions`). Raises OSError.
     """
     return {
         pid: ResourceStatistics(
@@ -81,5 +81,5 @@ def usages_of_processes(pids: Iterable[int]) -> dict[int, ResourceStatistics]:
             cpus_system_time_secs=used.system_seconds,
             mem_rss_bytes=used.resident_bytes,
         )
-        for pid, used in processes.usages(pids).items()
+        for pid, used in processes.measure_sessions(pids).items()
     }

@@ -26,7 +26,7 @@ from mesosctl.runtime.agent.recovery import RecoveredState
 from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredTask
 from mesosctl.runtime.agent.trees import delete_tree, walk_tree
 from mesosctl.runtime.agent.volumes import is_volume, persistence_id, volume_key, volume_path
-from mesosctl.runtime.container_info import in_docker
+from mesosctl.runtime.container_info import runs_in_docker
 from mesosctl.runtime.protocol.resources import Resource
 
 log = logging.getLogger(__name__)
@@ -53,11 +53,11 @@ def rescue(work_dir: str, state: RecoveredState) -> None:
 
     Errors are only logged, because the agent must start in any case.
     """
-    for use in _last_uses(state):
+    for use in _find_last_uses(state):
         try:
-            if directory := _stranded(use):
-                _take_out(work_dir, use.volume, directory)
-            _rename_over(work_dir, use.volume)
+            if directory := _find_stranded_directory(use):
+                _move_out_of_sandbox(work_dir, use.volume, directory)
+            _move_into_volume(work_dir, use.volume)
         except OSError as error:
             log.error("Cannot rescue the data of %s from %s: %s", persistence_id(use.volume), use.sandbox, error)
 
@@ -68,14 +68,14 @@ def deliver(work_dir: str, resources: Iterable[Resource]) -> None:
     No task may be using such a volume at that time.
     """
     for volume in filter(is_volume, resources):
-        if not _is_directory(_waiting_data(work_dir, volume)):
+        if not _is_directory(_rescued_data_path(work_dir, volume)):
             continue
         with _copy_lock:
-            if not _rename_over(work_dir, volume):
-                _copy(work_dir, volume)
+            if not _move_into_volume(work_dir, volume):
+                _copy_into_volume(work_dir, volume)
 
 
-def _last_uses(state: RecoveredState) -> Iterable[_LastUse]:
+def _find_last_uses(state: RecoveredState) -> Iterable[_LastUse]:
     """Return the most recent use of each persistent volume that still exists."""
     existing = set(map(volume_key, filter(is_volume, state.resources)))
     runs = sorted(
@@ -90,10 +90,10 @@ def _last_uses(state: RecoveredState) -> Iterable[_LastUse]:
     return {volume_key(use.volume): use for use in uses if volume_key(use.volume) in existing}.values()
 
 
-def _stranded(use: _LastUse) -> Path | None:
+def _find_stranded_directory(use: _LastUse) -> Path | None:
     """Return the directory in the sandbox that a Docker task wrote to instead of its volume, or None."""
     container, disk = use.task.info.container, use.volume.disk
-    if not (container and in_docker(container) and disk and disk.volume and use.task.statuses):
+    if not (container and runs_in_docker(container) and disk and disk.volume and use.task.statuses):
         return None
 
     name = PurePosixPath(disk.volume.container_path)
@@ -109,10 +109,10 @@ def _stranded(use: _LastUse) -> Path | None:
     # The directory counts only if it was written to after the task started. Since 0.3 the task cannot see it, and any
     # files in it were put there by the fetcher before the start.
     started = use.task.statuses[0].timestamp or 0.0
-    return directory if any(changed > started for changed in _times_of_change(directory)) else None
+    return directory if any(changed > started for changed in _list_write_times(directory)) else None
 
 
-def _times_of_change(directory: Path) -> Iterator[float]:
+def _list_write_times(directory: Path) -> Iterator[float]:
     """Yield, for a directory and everything in it, the time when it was last written to.
 
     That is the earlier of mtime and ctime. Unpacking an archive can set any mtime, and changing the owner sets the
@@ -123,14 +123,14 @@ def _times_of_change(directory: Path) -> Iterator[float]:
         yield min(status.st_mtime, status.st_ctime)
 
 
-def _take_out(work_dir: str, volume: Resource, directory: Path) -> None:
+def _move_out_of_sandbox(work_dir: str, volume: Resource, directory: Path) -> None:
     """Move a stranded directory to `volumes/rescued`.
 
     If the volume is empty, the data waits there to become its content. Otherwise it is put under another name, for an
     operator.
     """
     Path(work_dir, RESCUED).mkdir(mode=0o700, parents=True, exist_ok=True)
-    data = _waiting_data(work_dir, volume)
+    data = _rescued_data_path(work_dir, volume)
     if not _is_empty(volume_path(work_dir, volume)):
         kept = directory.rename(f"{data.parent}.{directory.parent.name}")  # a sandbox is named after its container
         log.error("The volume %s is not empty, so its task's other data are kept in %s", persistence_id(volume), kept)
@@ -144,12 +144,12 @@ def _take_out(work_dir: str, volume: Resource, directory: Path) -> None:
     log.warning("Rescued the data of the volume %s from the sandbox %s", persistence_id(volume), directory)
 
 
-def _rename_over(work_dir: str, volume: Resource) -> bool:
+def _move_into_volume(work_dir: str, volume: Resource) -> bool:
     """Rename a volume's rescued data, if there is any, so that it replaces the empty volume.
 
     Returns False if the data must be copied instead, and True if nothing is left to do.
     """
-    data = _waiting_data(work_dir, volume)
+    data = _rescued_data_path(work_dir, volume)
     if not _is_directory(data):
         return True
     if data.with_name(_COPYING).exists():
@@ -166,12 +166,12 @@ def _rename_over(work_dir: str, volume: Resource) -> bool:
     return True
 
 
-def _copy(work_dir: str, volume: Resource) -> None:
+def _copy_into_volume(work_dir: str, volume: Resource) -> None:
     """Copy a volume's rescued data into it, and then delete the original. Raises OSError.
 
     An interrupted copy is simply repeated. Any other content in the volume is an error.
     """
-    data, target = _waiting_data(work_dir, volume), volume_path(work_dir, volume)
+    data, target = _rescued_data_path(work_dir, volume), volume_path(work_dir, volume)
     mark = data.with_name(_COPYING)
     if not (mark.exists() or _is_empty(target)):
         raise OSError(f"the volume {target} is not empty, but {data} has its rescued data; remove one of them")
@@ -186,7 +186,7 @@ def _copy(work_dir: str, volume: Resource) -> None:
     delete_tree(data.parent)
 
 
-def _waiting_data(work_dir: str, volume: Resource) -> Path:
+def _rescued_data_path(work_dir: str, volume: Resource) -> Path:
     return Path(work_dir, RESCUED, persistence_id(volume).replace("/", " "), "data")
 
 

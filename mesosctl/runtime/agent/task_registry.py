@@ -59,7 +59,7 @@ class TaskRegistry:
 
     # Records
 
-    def framework(self, info: FrameworkInfo) -> FrameworkRecord:
+    def add_or_update_framework(self, info: FrameworkInfo) -> FrameworkRecord:
         """Return the record of a framework, after creating it or updating its info.
 
         A framework that is being shut down is not updated. One that had been retired gets its history back.
@@ -72,18 +72,18 @@ class TaskRegistry:
                 info, before.completed if before else deque(maxlen=self._max_completed_executors)
             )
             self.frameworks[framework.id] = framework
-            self._checkpoint.framework(info)
+            self._checkpoint.write_framework(info)
 
         if not framework.terminating and framework.info != info:
             framework.info = info
-            self._checkpoint.framework(info)
+            self._checkpoint.write_framework(info)
         return framework
 
     def add_executor(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
-        self._checkpoint.executor(framework, executor)
-        self.enter(framework, executor)
+        self._checkpoint.write_executor(framework, executor)
+        self.restore_executor(framework, executor)
 
-    def enter(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
+    def restore_executor(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
         """Add an executor without checkpointing it, because it is in the checkpoint already."""
         framework.executors[executor.id] = executor
         self._by_container[executor.container_id] = (framework, executor)
@@ -116,21 +116,21 @@ class TaskRegistry:
             for executor in framework.executors.values():
                 yield framework, executor
 
-    def directories(self) -> list[str]:
+    def list_sandboxes(self) -> list[str]:
         """Return the sandboxes of the executors that are not completed."""
         return [executor.directory for _, executor in self.executors()]
 
-    def history(self) -> Iterator[agent_protocol.History]:
+    def make_history_messages(self) -> Iterator[agent_protocol.History]:
         """Yield the messages that tell a new master about the frameworks and tasks that have ended on this agent."""
         shut_down = tuple(completed.info for completed in self.completed_frameworks.values() if completed.terminating)
         if shut_down:
             yield agent_protocol.History(over=shut_down)
 
-        ended = self._ended()
+        ended = self._list_completed_tasks()
         while tasks := tuple(islice(ended, HISTORY_TASKS)):
             yield agent_protocol.History(tasks)
 
-    def _ended(self) -> Iterator[agent_protocol.RunningTask]:
+    def _list_completed_tasks(self) -> Iterator[agent_protocol.RunningTask]:
         for framework in [*self.completed_frameworks.values(), *self.frameworks.values()]:
             for executor in [*framework.completed, *framework.executors.values()]:
                 for task in executor.completed:
@@ -144,7 +144,7 @@ class TaskRegistry:
 
     # Changes of tasks
 
-    def record(
+    def record_status(
         self, framework: FrameworkRecord, executor: ExecutorRecord, task: TaskRecord, status: TaskStatus
     ) -> None:
         """Record the new status of a task: checkpoint it, queue it for the scheduler, and update the task's record.
@@ -156,17 +156,17 @@ class TaskRegistry:
             agent_id=self.agent_id,
             executor_id=executor.info.executor_id,
             timestamp=self._clock.now() if status.timestamp is None else status.timestamp,
-            container_status=self._container_status(executor, status.container_status),
+            container_status=self._complete_container_status(executor, status.container_status),
         )
         if not self.updates.is_new(framework.info_id, status):
             return
 
         if self.is_host_stopping:
-            status = _during_shutdown(status, framework)
+            status = _adjust_for_host_shutdown(status, framework)
         reason = f" ({status.message})" if status.message else ""
         log.info("Task %s of framework %s: %s%s", task.id, framework.id, status.state, reason)
 
-        self._checkpoint.update(framework, executor, status)
+        self._checkpoint.append_update(framework, executor, status)
         self.updates.add(framework.info_id, status)
         task.add(status)
         if status.state in TERMINAL:
@@ -179,9 +179,11 @@ class TaskRegistry:
         self, framework: FrameworkRecord, executor: ExecutorRecord, task: TaskRecord, state: TaskState, ending: Ending
     ) -> None:
         """Record a status that the agent creates itself, usually a terminal one, instead of the task's executor."""
-        self.record(framework, executor, task, self._agent_status(task.info, state, ending))
+        self.record_status(framework, executor, task, self._make_agent_status(task.info, state, ending))
 
-    def drop(self, framework: FrameworkRecord, executor: ExecutorRecord, known: Set[str], message: str) -> bool:
+    def drop_undelivered_tasks(
+        self, framework: FrameworkRecord, executor: ExecutorRecord, known: Set[str], message: str
+    ) -> bool:
         """End the tasks that were sent to an executor but never reached it. Returns whether there were any.
 
         These are the tasks that have no status yet, and whose ids are not among those `known` to the executor.
@@ -196,11 +198,11 @@ class TaskRegistry:
         self, framework: FrameworkRecord, task: TaskInfo, executor: ExecutorInfo, state: TaskState, ending: Ending
     ) -> None:
         """Send the terminal status of a task that was rejected before it got an executor. The task gets no record."""
-        status = self._agent_status(task, state, ending)
+        status = self._make_agent_status(task, state, ending)
         executor_id = executor.executor_id
         status = replace(status, agent_id=self.agent_id, executor_id=executor_id, timestamp=self._clock.now())
         if self.is_host_stopping:
-            status = _during_shutdown(status, framework)
+            status = _adjust_for_host_shutdown(status, framework)
         self.updates.add(framework.info_id, status)
         self.counters[state.lower().replace("task_", "tasks_")] += 1
 
@@ -211,7 +213,7 @@ class TaskRegistry:
         """
         owners = self.find_task(framework_id, task_id)
         if owners and self.updates.awaits(framework_id, task_id, acknowledged):
-            self._checkpoint.acknowledged(*owners, task_id.value, acknowledged)
+            self._checkpoint.append_acknowledgement(*owners, task_id.value, acknowledged)
         status = self.updates.acknowledge(framework_id, task_id, acknowledged)
         if status is None or status.state not in TERMINAL or owners is None:
             return
@@ -231,7 +233,7 @@ class TaskRegistry:
 
         del framework.executors[executor.id]
         del self._by_container[executor.container_id]
-        self._checkpoint.completed(framework, executor)
+        self._checkpoint.mark_run_completed(framework, executor)
         framework.completed.append(executor)
         self.retire_framework_if_idle(framework)
 
@@ -249,13 +251,13 @@ class TaskRegistry:
         """Complete the tasks of a framework that was shut down, without status updates, since nobody waits for them."""
         ending = Ending(TaskStatus.Reason.REASON_FRAMEWORK_REMOVED, f"Framework {framework.id} removed")
         for task in executor.tasks():
-            status = self._agent_status(task.info, TaskState.TASK_KILLED, ending)
+            status = self._make_agent_status(task.info, TaskState.TASK_KILLED, ending)
             task.add(replace(status, agent_id=self.agent_id, timestamp=self._clock.now()))
         executor.completed += (*executor.terminated.values(), *executor.tasks())
         for tasks in (executor.terminated, executor.launched, executor.queued):
             tasks.clear()
 
-    def _agent_status(self, task: TaskInfo, state: TaskState, ending: Ending) -> TaskStatus:
+    def _make_agent_status(self, task: TaskInfo, state: TaskState, ending: Ending) -> TaskStatus:
         return TaskStatus(
             task_id=task.task_id,
             state=state,
@@ -267,7 +269,7 @@ class TaskRegistry:
             uuid=uuid.uuid4().bytes,
         )
 
-    def _container_status(self, executor: ExecutorRecord, reported: ContainerStatus | None) -> ContainerStatus:
+    def _complete_container_status(self, executor: ExecutorRecord, reported: ContainerStatus | None) -> ContainerStatus:
         """Return the container status that an executor has reported, with the missing fields filled in."""
         status = reported or ContainerStatus()
         return ContainerStatus(
@@ -278,7 +280,7 @@ class TaskRegistry:
         )
 
 
-def _during_shutdown(status: TaskStatus, framework: FrameworkRecord) -> TaskStatus:
+def _adjust_for_host_shutdown(status: TaskStatus, framework: FrameworkRecord) -> TaskStatus:
     """Return a status as schedulers should get it while the host shuts down.
 
     It gets the label `HOST_SHUTDOWN`, and if the task is being stopped, a message that says why.

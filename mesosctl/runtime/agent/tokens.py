@@ -28,16 +28,16 @@ class Tokens:
     def __init__(self, key: bytes) -> None:
         self._key = key
 
-    def token(self, framework_id: str, executor_id: str, container_id: str) -> str:
+    def issue_token(self, framework_id: str, executor_id: str, container_id: str) -> str:
         claims = {"fid": framework_id, "eid": executor_id, "cid": container_id}
         signed = f"{_encode(json.dumps(_HEADER).encode())}.{_encode(json.dumps(claims).encode())}"
-        return f"{signed}.{_encode(self._signature(signed))}"
+        return f"{signed}.{_encode(self._sign(signed))}"
 
     def principal(self, value: str) -> Principal | None:
         """Return the executor that a token identifies, or None if the token is malformed or its signature is wrong."""
         signed, _, signature = value.rpartition(".")
         try:
-            if not hmac.compare_digest(_decode(signature), self._signature(signed)):
+            if not hmac.compare_digest(_decode(signature), self._sign(signed)):
                 return None
             header, claims = (json.loads(_decode(part)) for part in signed.split("."))
             if header["alg"] != _HEADER["alg"] or not isinstance(claims["cid"], str):
@@ -46,21 +46,21 @@ class Tokens:
         except (ValueError, KeyError, TypeError):
             return None
 
-    def process(self, container_id: str) -> str:
+    def make_process_name(self, container_id: str) -> str:
         """Return a secret name for the agent's libprocess process, which only the executor in this container is told.
 
         An executor that uses libmesos' driver cannot present a token. It proves who it is by addressing its messages to
         this name.
         """
-        return f"{PROCESS}-{_encode(self._signature(f'{PROCESS} {container_id}'))}"
+        return f"{PROCESS}-{_encode(self._sign(f'{PROCESS} {container_id}'))}"
 
-    def _signature(self, signed: str) -> bytes:
+    def _sign(self, signed: str) -> bytes:
         return hmac.new(self._key, signed.encode(), hashlib.sha256).digest()
 
 
-def agent_process(tokens: Tokens | None, container_id: str) -> str:
+def get_agent_process_name(tokens: Tokens | None, container_id: str) -> str:
     """Return the libprocess name by which the executor in a container addresses the agent. With tokens it is secret."""
-    return tokens.process(container_id) if tokens else PROCESS
+    return tokens.make_process_name(container_id) if tokens else PROCESS
 
 
 def _encode(data: bytes) -> str:

@@ -44,7 +44,7 @@ from mesosctl.shared.durable_folders import sync_folder
 log = logging.getLogger(__name__)
 
 TRASH = "volumes/trash"
-_INSIDE = ".trash-"
+_INSIDE_PREFIX = ".trash-"
 _RECEIVING_SECONDS = 7 * 86400.0
 """How long imported data may take to arrive.
 
@@ -101,7 +101,7 @@ class Entry:
         """
         return self.path / self.path.name if self.record.inside else self.path
 
-    def used(self) -> Amount:
+    def measure_size(self) -> Amount:
         """Return the space that the data takes up, or zero if it cannot be read.
 
         The result is cached once the entry is in the state KEPT, because its data no longer changes then.
@@ -126,18 +126,18 @@ class Trash:
         self._now = now
         self._reserve = Reserve(work_dir)
         self._erasing = threading.Lock()
-        self._entries = {entry.id: entry for entry in self._read()}
+        self._entries = {entry.id: entry for entry in self._read_entries()}
 
-    def entries(self, *states: EntryState) -> list[Entry]:
+    def list_entries(self, *states: EntryState) -> list[Entry]:
         """Return the entries in these states, in the order in which to delete them: oldest first, claimed ones last."""
         selected = (entry for entry in list(self._entries.values()) if entry.state in states)
         return sorted(selected, key=lambda entry: (bool(entry.record.claim), entry.record.trashed))
 
-    def disposable(self) -> list[Entry]:
+    def list_disposable(self) -> list[Entry]:
         """Return the entries that could be deleted to free space, because their volume is certainly destroyed."""
         return [
             entry
-            for entry in self.entries(EntryState.MOVING, EntryState.KEPT)
+            for entry in self.list_entries(EntryState.MOVING, EntryState.KEPT)
             if entry.state is EntryState.KEPT or entry.is_stuck
         ]
 
@@ -151,7 +151,7 @@ class Trash:
 
     def receive(self, volume: Resource) -> Entry:
         """Create an entry whose `inbox` takes imported data for an existing volume. An earlier import is abandoned."""
-        for earlier in self.entries(EntryState.RECEIVING):
+        for earlier in self.list_entries(EntryState.RECEIVING):
             if earlier.origin == volume_path(self._work_dir, volume):
                 self.condemn(earlier)
 
@@ -164,29 +164,29 @@ class Trash:
     def complete(self, entry: Entry) -> None:
         """Mark an import as complete, so that its entry can be restored."""
         if entry.record.inside:
-            _move_content(entry.inbox, _own(entry.path))
+            _move_content(entry.inbox, _require_trash_folder(entry.path))
             _copy_rights(entry.inbox, entry.origin)
             delete_tree(entry.inbox)
-        self._enter(entry, EntryState.KEPT)
+        self._change_state(entry, EntryState.KEPT)
 
     def abandon_receiving(self, live: Iterable[Resource]) -> None:
         """Abandon the imports for volumes that are not among the `live` ones any more."""
         ids = {persistence_id(volume) for volume in live}
-        for entry in self.entries(EntryState.RECEIVING):
+        for entry in self.list_entries(EntryState.RECEIVING):
             if persistence_id(entry.record.volume) not in ids:
                 self.condemn(entry)
 
     def _add(self, volume: Resource, retention: float, state: EntryState) -> Entry:
         now, origin = self._now(), volume_path(self._work_dir, volume)
         record = TrashRecord(volume, now, now + retention, inside=is_whole_disk(volume) or origin.is_mount())
-        entry = self._entry(secrets.token_hex(4), record, state)
+        entry = self._make_entry(secrets.token_hex(4), record, state)
         self._save(entry)
         self._entries[entry.id] = entry
         return entry
 
     def withdraw(self, entry: Entry) -> None:
         """Delete an entry, but leave the directory of its volume as it is."""
-        self._enter(entry, EntryState.PURGING)
+        self._change_state(entry, EntryState.PURGING)
         self.erase(entry)
 
     def move_in(self, entry: Entry) -> None:
@@ -198,23 +198,23 @@ class Trash:
         log.info("Moving the persistent volume %s to %s", entry.origin, entry.path)
         if entry.record.inside:
             entry.path.mkdir(mode=0o700, exist_ok=True)
-            _move_content(entry.origin, _own(entry.path))
+            _move_content(entry.origin, _require_trash_folder(entry.path))
         elif entry.origin.exists():
             entry.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             _rename(entry.origin, entry.path)
-        self._enter(entry, EntryState.KEPT)
+        self._change_state(entry, EntryState.KEPT)
 
     def claim(self, entry: Entry, prefix: str) -> None:
         """Let the next volume on the entry's disk whose id begins with `prefix` start with the entry's data.
 
         Any other entry on that disk with the same claim loses it.
         """
-        for other in self.entries(EntryState.KEPT):
+        for other in self.list_entries(EntryState.KEPT):
             if other is not entry and (other.disk, other.record.claim) == (entry.disk, prefix):
                 self._set_claim(other, "")
         self._set_claim(entry, prefix)
 
-    def claimed_for(self, volume: Resource) -> Entry | None:
+    def find_claimed_entry(self, volume: Resource) -> Entry | None:
         """Return the entry whose data this volume should start with, or None.
 
         The entry must have a matching claim and be on the volume's disk, and the volume must not have data of its own
@@ -222,7 +222,7 @@ class Trash:
         """
         path, disk = volume_path(self._work_dir, volume), disk_root(self._work_dir, volume)
         claimed: list[Entry] = []
-        for entry in self.entries(EntryState.KEPT, EntryState.RESTORING):
+        for entry in self.list_entries(EntryState.KEPT, EntryState.RESTORING):
             record = entry.record
             if not (record.claim and persistence_id(volume).startswith(record.claim)):
                 continue
@@ -235,50 +235,54 @@ class Trash:
 
         return max(claimed, key=lambda entry: len(entry.record.claim), default=None)
 
-    def in_the_way_of(self, volume: Resource) -> Entry | None:
+    def find_blocking_entry(self, volume: Resource) -> Entry | None:
         """Return an entry whose data lies in the directory of a new volume but is not meant for it, or None."""
-        path, claimed = volume_path(self._work_dir, volume), self.claimed_for(volume)
-        return next((entry for entry in self._in_place() if entry.origin == path and entry is not claimed), None)
+        path, claimed = volume_path(self._work_dir, volume), self.find_claimed_entry(volume)
+        return next(
+            (entry for entry in self._list_entries_in_place() if entry.origin == path and entry is not claimed), None
+        )
 
-    def occupied_disks(self) -> set[Path]:
+    def list_occupied_disks(self) -> set[Path]:
         """Return the MOUNT disks that hold trash, and therefore should not be offered.
 
         A disk whose entry has a claim is left out, because the volume that will get the data still has to be created
         there.
         """
-        return {entry.disk for entry in self.disposable() if entry.record.inside and not entry.record.claim}
+        return {entry.disk for entry in self.list_disposable() if entry.record.inside and not entry.record.claim}
 
-    def _in_place(self) -> list[Entry]:
+    def _list_entries_in_place(self) -> list[Entry]:
         """Return the entries that have not expired, and whose data is still within the directory of their volume."""
-        moving = [entry for entry in self.entries(EntryState.MOVING) if has_data(entry.origin) or has_data(entry.path)]
-        inside = [entry for entry in self.entries(EntryState.KEPT) if entry.record.inside]
+        moving = [
+            entry for entry in self.list_entries(EntryState.MOVING) if has_data(entry.origin) or has_data(entry.path)
+        ]
+        inside = [entry for entry in self.list_entries(EntryState.KEPT) if entry.record.inside]
         return [entry for entry in moving + inside if entry.record.expires > self._now()]
 
     def hand_over(self, volume: Resource) -> None:
         """Move the data that is claimed for an existing volume into it, and delete expired entries in its directory."""
-        if claimed := self.claimed_for(volume):
+        if claimed := self.find_claimed_entry(volume):
             self._move_out(claimed, volume_path(self._work_dir, volume))
 
-        for entry in self.entries(*EntryState):
+        for entry in self.list_entries(*EntryState):
             is_over = entry.state is EntryState.PURGING or entry.record.expires <= self._now()
             is_within = entry.record.inside or entry.state is EntryState.MOVING
             if is_over and is_within and entry.origin == volume_path(self._work_dir, volume):
                 self.purge(entry)
 
-    def settle(self, live: Iterable[Resource]) -> None:
+    def repair_records(self, live: Iterable[Resource]) -> None:
         """Correct the records that an interrupted step has left behind. `live` are the volumes in the checkpoint."""
         paths = {volume_path(self._work_dir, volume) for volume in live}
-        for entry in self.entries(EntryState.MOVING):
+        for entry in self.list_entries(EntryState.MOVING):
             if entry.origin not in paths:
                 continue
             if entry.path.exists() and not entry.record.inside:
                 # A restore has moved this data out of the volume, to make way for other data.
-                self._enter(entry, EntryState.KEPT)
+                self._change_state(entry, EntryState.KEPT)
             else:
                 # The volume was not destroyed after all, or an earlier release has given its disk to a new volume.
                 self.withdraw(entry)
 
-        for entry in self.entries(EntryState.KEPT):
+        for entry in self.list_entries(EntryState.KEPT):
             # Forget an entry whose data is gone. But if its parent folder is missing too, the disk may just not be
             # mounted.
             if not entry.record.inside and entry.path.parent.exists() and not entry.path.exists():
@@ -291,46 +295,46 @@ class Trash:
         """
         if entry.state is EntryState.MOVING and os.path.isdir(entry.origin):
             log.info("Removing the persistent volume %s", entry.origin)
-            for path in _content(entry.origin) if entry.record.inside else [entry.origin]:
+            for path in _list_content(entry.origin) if entry.record.inside else [entry.origin]:
                 delete_tree(path)
         elif entry.state is EntryState.KEPT:
             log.info("Removing %s from the trash: it was the persistent volume %s", entry.path, entry.origin)
-        self._enter(entry, EntryState.PURGING)
+        self._change_state(entry, EntryState.PURGING)
 
     def erase(self, entry: Entry) -> None:
         """Delete the data and the record of a condemned entry."""
         with self._erasing:
             delete_tree(entry.path)
-            self._file(entry).unlink(missing_ok=True)
+            self._record_path(entry).unlink(missing_ok=True)
             self._entries.pop(entry.id, None)
 
     def purge(self, entry: Entry) -> None:
         self.condemn(entry)
         self.erase(entry)
 
-    def overdue(self) -> list[Entry]:
+    def list_expired(self) -> list[Entry]:
         """Return the entries that have expired."""
-        entries = self.disposable() + self.entries(EntryState.RECEIVING)
+        entries = self.list_disposable() + self.list_entries(EntryState.RECEIVING)
         return [entry for entry in entries if entry.record.expires <= self._now()]
 
     def _move_out(self, entry: Entry, volume: Path) -> None:
         """Move an entry's data into the directory of a volume, and delete the entry."""
         log.info("Restoring the persistent volume %s from %s", volume, entry.path)
         if entry.record.inside:
-            self._enter(entry, EntryState.RESTORING)
-            _move_content(_own(entry.path), volume)
+            self._change_state(entry, EntryState.RESTORING)
+            _move_content(_require_trash_folder(entry.path), volume)
         else:
             volume.parent.mkdir(parents=True, exist_ok=True)
             _rename(entry.path, volume)
         self.withdraw(entry)
 
-    def _entry(self, id: str, record: TrashRecord, state: EntryState) -> Entry:
+    def _make_entry(self, id: str, record: TrashRecord, state: EntryState) -> Entry:
         origin, disk = volume_path(self._work_dir, record.volume), disk_root(self._work_dir, record.volume)
         if record.inside:
-            return Entry(id, record, state, origin=origin, path=origin / f"{_INSIDE}{id}", disk=origin)
+            return Entry(id, record, state, origin=origin, path=origin / f"{_INSIDE_PREFIX}{id}", disk=origin)
         return Entry(id, record, state, origin=origin, path=disk / TRASH / id, disk=disk)
 
-    def _file(self, entry: Entry) -> Path:
+    def _record_path(self, entry: Entry) -> Path:
         return self._records / f"{entry.id}.{entry.state}"
 
     def _set_claim(self, entry: Entry, prefix: str) -> None:
@@ -343,41 +347,45 @@ class Trash:
         def write() -> None:
             self._records.parent.mkdir(exist_ok=True)
             self._records.mkdir(mode=0o700, exist_ok=True)
-            write_durably(self._file(entry), msgspec.json.encode(entry.record))
+            write_durably(self._record_path(entry), msgspec.json.encode(entry.record))
 
         self._reserve.spend(write)
 
-    def _enter(self, entry: Entry, state: EntryState) -> None:
+    def _change_state(self, entry: Entry, state: EntryState) -> None:
         """Change an entry's state by renaming its record. That needs no space, so it works on a full disk too."""
         if entry.state is not state:
             with suppress(FileNotFoundError):  # an operator has emptied the trash by hand
-                _rename(self._file(entry), self._file(entry).with_suffix(f".{state}"))
+                _rename(self._record_path(entry), self._record_path(entry).with_suffix(f".{state}"))
             entry.state = state
 
-    def _read(self) -> Iterator[Entry]:
+    def _read_entries(self) -> Iterator[Entry]:
         for state in EntryState:
             for file in self._records.glob(f"*.{state}"):
                 try:
-                    yield self._entry(file.stem, msgspec.json.decode(file.read_bytes(), type=TrashRecord), state)
+                    yield self._make_entry(file.stem, msgspec.json.decode(file.read_bytes(), type=TrashRecord), state)
                 except (msgspec.MsgspecError, OSError) as error:
                     log.warning("Cannot read %s, so its data stays until you delete it: %s", file, error)
 
 
 def has_data(directory: Path) -> bool:
     """Check whether a directory holds anything but trash."""
-    return os.path.isdir(directory) and any(_content(directory))
+    return os.path.isdir(directory) and any(_list_content(directory))
 
 
-def _content(directory: Path) -> list[Path]:
+def _list_content(directory: Path) -> list[Path]:
     return [child for child in directory.iterdir() if not is_trash(child)]
 
 
 def is_trash(path: Path) -> bool:
     """Check whether a path is a hidden trash folder that the agent has created inside a MOUNT disk."""
-    return path.name.startswith(_INSIDE) and len(path.name) == len(_INSIDE) + 8 and path.lstat().st_uid == os.geteuid()
+    return (
+        path.name.startswith(_INSIDE_PREFIX)
+        and len(path.name) == len(_INSIDE_PREFIX) + 8
+        and path.lstat().st_uid == os.geteuid()
+    )
 
 
-def _own(path: Path) -> Path:
+def _require_trash_folder(path: Path) -> Path:
     """Return the path of a trash folder on a MOUNT disk, or raise OSError if it is not the one the agent created.
 
     The user of the last task owns the root of the disk, and could have replaced the folder.
@@ -395,7 +403,7 @@ def _copy_rights(source: Path, target: Path) -> None:
 
 def _move_content(source: Path, target: Path) -> None:
     """Move everything except trash folders from one directory to another. Names that exist in `target` are skipped."""
-    for child in _content(source):
+    for child in _list_content(source):
         if not os.path.lexists(target / child.name):
             child.rename(target / child.name)
     sync_folder(target)

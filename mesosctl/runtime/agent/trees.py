@@ -112,16 +112,16 @@ def empty_tree(root: Path | str) -> None:
     """Delete the contents of a directory. Raises OSError like `delete_tree`."""
     first_error: OSError | None = None
 
-    def note(error: OSError) -> None:
+    def remember_error(error: OSError) -> None:
         nonlocal first_error
         if first_error is None and not isinstance(error, FileNotFoundError):
             first_error = error
 
-    for entry in walk_tree(root, note):
+    for entry in walk_tree(root, remember_error):
         try:
             (os.rmdir if entry.is_directory else os.unlink)(entry.name, dir_fd=entry.parent)
         except OSError as error:
-            note(error)
+            remember_error(error)
     if first_error:
         raise first_error
 

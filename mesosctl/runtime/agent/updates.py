@@ -91,7 +91,7 @@ class StatusUpdates:
         stream = self._streams[key]
         acknowledged = stream.waiting.popleft()
 
-        self._stop(stream)
+        self._stop_retrying(stream)
         if stream.waiting:
             self._send(stream)
         elif stream.ended:
@@ -102,7 +102,7 @@ class StatusUpdates:
         """Stop sending, because the agent has no master. The updates are kept."""
         self._paused = True
         for stream in self._streams.values():
-            self._stop(stream)
+            self._stop_retrying(stream)
 
     def resume(self) -> None:
         """Send the oldest pending update of every task at once, because the agent has a master again."""
@@ -119,16 +119,16 @@ class StatusUpdates:
     def drop_framework(self, framework_id: FrameworkID) -> None:
         """Drop the updates of a framework that was shut down, since nobody will acknowledge them."""
         for key in [key for key in self._streams if key[0] == framework_id.value]:
-            self._stop(self._streams.pop(key))
+            self._stop_retrying(self._streams.pop(key))
 
-    def waiting(self, framework_id: FrameworkID, task_id: TaskID) -> int:
+    def count_pending(self, framework_id: FrameworkID, task_id: TaskID) -> int:
         """Return how many updates of a task are not acknowledged."""
         stream = self._streams.get((framework_id.value, task_id.value))
         return len(stream.waiting) if stream else 0
 
     def _send_again(self, stream: _Stream) -> None:
         if stream.waiting:
-            self._stop(stream)
+            self._stop_retrying(stream)
             self._send(stream)
 
     def _send(self, stream: _Stream) -> None:
@@ -139,7 +139,7 @@ class StatusUpdates:
         stream.timer = self._clock.after(stream.retry_seconds, lambda: self._send(stream))
         stream.retry_seconds = min(stream.retry_seconds * 2, RETRY_LAST_SECONDS)
 
-    def _stop(self, stream: _Stream) -> None:
+    def _stop_retrying(self, stream: _Stream) -> None:
         if stream.timer:
             stream.timer.cancel()
             stream.timer = None

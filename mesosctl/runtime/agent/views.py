@@ -9,59 +9,59 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from mesosctl.runtime.addresses import address_text
-from mesosctl.runtime.agent.authorized_view import sees_container
+from mesosctl.runtime.addresses import format_host_and_port
+from mesosctl.runtime.agent.authorized_view import may_view_container
 from mesosctl.runtime.agent.core import CAPABILITIES, Agent
 from mesosctl.runtime.agent.records import ExecutorRecord, ExecutorState, FrameworkRecord, TaskRecord
-from mesosctl.runtime.agent.statistics import Usage, running, statistics
+from mesosctl.runtime.agent.statistics import Usage, collect_statistics, list_running_executors
 from mesosctl.runtime.authorization import Permit
-from mesosctl.runtime.http.pieces import Later, Listed, at_once
+from mesosctl.runtime.http.pieces import Later, Listed, map_at_once
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 from mesosctl.runtime.protocol.tasks import TaskState
-from mesosctl.runtime.resources import Form, Resources, summary, with_checkpointed
+from mesosctl.runtime.resources import Form, Resources, apply_checkpointed, summarize_resources
 from mesosctl.runtime.server_address import ServerAddress
-from mesosctl.runtime.version import about
+from mesosctl.runtime.version import describe_version
 from mesosctl.runtime.views import attributes_view, reservations_view, role_of, task_view
 
 Json = dict[str, Any]
 Measured = tuple[ExecutorRecord, ResourceStatistics]
 """An executor with the resource usage of its container."""
 
-_LIVE = ("staging", "starting", "running", "killing")
-_ENDED = ("finished", "failed", "killed", "lost", "gone")
+_LIVE_STATES = ("staging", "starting", "running", "killing")
+_ENDED_STATES = ("finished", "failed", "killed", "lost", "gone")
 _SCALARS = ("cpus", "mem", "disk", "gpus")
 
 
-def state(
-    agent: Agent, address: ServerAddress, flags: Mapping[str, str] | None, started: float, listed: Listed = at_once
+def state_view(
+    agent: Agent, address: ServerAddress, flags: Mapping[str, str] | None, started: float, listed: Listed = map_at_once
 ) -> Json:
     """Return the JSON of `/state`: the agent's identity and resources, and its frameworks with their executors.
 
     `flags` is what `/flags` shows, or None if the caller may not see it. `started` is the agent's start time. `listed`
     builds the lists of executors, either at once or while the response is being written.
     """
-    total = with_checkpointed(agent.info.resources, agent.checkpointed)
-    used = _used(agent)
+    total = apply_checkpointed(agent.info.resources, agent.checkpointed)
+    used = _sum_allocated(agent)
     reserved = total.reservations()
 
-    view: Json = about() | {
+    view: Json = describe_version() | {
         "start_time": started,
         "id": agent.info.id.value if agent.info.id else "",
-        "pid": f"slave(1)@{address_text(address.ip, address.port)}",
+        "pid": f"slave(1)@{format_host_and_port(address.ip, address.port)}",
         "hostname": agent.info.hostname,
         "capabilities": [capability.type for capability in CAPABILITIES],
-        "resources": summary(total),
+        "resources": summarize_resources(total),
         "reserved_resources": reservations_view(total),
-        "unreserved_resources": summary(total.unreserved()),
-        "reserved_resources_full": {role: part.messages(Form.ENDPOINT) for role, part in reserved.items()},
-        "unreserved_resources_full": total.unreserved().messages(Form.ENDPOINT),
+        "unreserved_resources": summarize_resources(total.select_unreserved()),
+        "reserved_resources_full": {role: part.to_messages(Form.ENDPOINT) for role, part in reserved.items()},
+        "unreserved_resources_full": total.select_unreserved().to_messages(Form.ENDPOINT),
         "reserved_resources_allocated": reservations_view(used),
-        "unreserved_resources_allocated": summary(used.unreserved()),
+        "unreserved_resources_allocated": summarize_resources(used.select_unreserved()),
         "resource_providers": [],
         "attributes": attributes_view(agent.info.attributes),
-        "frameworks": [_framework(framework, listed) for framework in agent.registry.frameworks.values()],
+        "frameworks": [_framework_view(framework, listed) for framework in agent.registry.frameworks.values()],
         "completed_frameworks": [
-            _framework(framework, listed) for framework in agent.registry.completed_frameworks.values()
+            _framework_view(framework, listed) for framework in agent.registry.completed_frameworks.values()
         ],
     }
 
@@ -74,7 +74,7 @@ def state(
     return view
 
 
-def _framework(framework: FrameworkRecord, listed: Listed) -> Json:
+def _framework_view(framework: FrameworkRecord, listed: Listed) -> Json:
     """Return a framework as JSON. Executors whose container is gone are shown as completed."""
     info = framework.info
     live = [executor for executor in framework.executors.values() if executor.state is not ExecutorState.TERMINATED]
@@ -87,8 +87,8 @@ def _framework(framework: FrameworkRecord, listed: Listed) -> Json:
         "failover_timeout": info.failover_timeout,
         "checkpoint": info.checkpoint,
         "hostname": info.hostname or "",
-        "executors": listed(_executor, live),
-        "completed_executors": listed(_executor, (*ended, *framework.completed)),
+        "executors": listed(_executor_view, live),
+        "completed_executors": listed(_executor_view, (*ended, *framework.completed)),
     }
 
     if info.roles:
@@ -98,20 +98,22 @@ def _framework(framework: FrameworkRecord, listed: Listed) -> Json:
     return view
 
 
-def _executor(executor: ExecutorRecord) -> Json:
+def _executor_view(executor: ExecutorRecord) -> Json:
     """Return an executor as JSON, with its running, queued and completed tasks."""
-    held = executor.held() if executor.state is not ExecutorState.TERMINATED else executor.own_resources
+    held = executor.sum_resources() if executor.state is not ExecutorState.TERMINATED else executor.own_resources
     view: Json = {
         "id": executor.id,
         "name": executor.info.name or "",
         "source": executor.info.source or "",
         "container": executor.container_id,
         "directory": executor.directory,
-        "resources": summary(held),
+        "resources": summarize_resources(held),
         "role": role_of(executor.info.resources),
-        "tasks": [_task(task, executor) for task in executor.launched.values()],
-        "queued_tasks": [_queued(task, executor) for task in executor.queued.values()],
-        "completed_tasks": [_task(task, executor) for task in (*executor.terminated.values(), *executor.completed)],
+        "tasks": [_task_view(task, executor) for task in executor.launched.values()],
+        "queued_tasks": [_queued_task_view(task, executor) for task in executor.queued.values()],
+        "completed_tasks": [
+            _task_view(task, executor) for task in (*executor.terminated.values(), *executor.completed)
+        ],
     }
 
     if executor.info.labels:
@@ -121,13 +123,13 @@ def _executor(executor: ExecutorRecord) -> Json:
     return view
 
 
-def _queued(task: TaskRecord, executor: ExecutorRecord) -> Json:
-    view = _task(task, executor)
+def _queued_task_view(task: TaskRecord, executor: ExecutorRecord) -> Json:
+    view = _task_view(task, executor)
     del view["state"], view["statuses"]
     return view
 
 
-def _task(task: TaskRecord, executor: ExecutorRecord) -> Json:
+def _task_view(task: TaskRecord, executor: ExecutorRecord) -> Json:
     assert executor.info.framework_id is not None
     return task_view(
         task.info,
@@ -139,27 +141,27 @@ def _task(task: TaskRecord, executor: ExecutorRecord) -> Json:
     )
 
 
-async def containers(agent: Agent, usage: Usage, permit: Permit) -> Later[Measured]:
+async def containers_view(agent: Agent, usage: Usage, permit: Permit) -> Later[Measured]:
     """Return the list for `/containers`: the running containers that the caller may see, with their resource usage."""
 
     def view(measured: Measured) -> Json:
         executor, _ = measured
-        return _monitored(measured) | {
+        return _usage_view(measured) | {
             "container_id": executor.container_id,
             "status": {"container_id": {"value": executor.container_id}, "executor_pid": executor.pid},
         }
 
-    executors = [executor for executor in running(agent) if sees_container(agent, permit, executor)]
-    return Later(view, zip(executors, await statistics(executors, usage), strict=True))
+    executors = [executor for executor in list_running_executors(agent) if may_view_container(agent, permit, executor)]
+    return Later(view, zip(executors, await collect_statistics(executors, usage), strict=True))
 
 
-async def monitor(agent: Agent, usage: Usage) -> Later[Measured]:
+async def statistics_view(agent: Agent, usage: Usage) -> Later[Measured]:
     """Return the list for `/monitor/statistics`: the resource usage of all running containers."""
-    executors = running(agent)
-    return Later(_monitored, zip(executors, await statistics(executors, usage), strict=True))
+    executors = list_running_executors(agent)
+    return Later(_usage_view, zip(executors, await collect_statistics(executors, usage), strict=True))
 
 
-def _monitored(measured: Measured) -> Json:
+def _usage_view(measured: Measured) -> Json:
     executor, used = measured
     assert executor.info.framework_id is not None
     return {
@@ -171,11 +173,11 @@ def _monitored(measured: Measured) -> Json:
     }
 
 
-def metrics(agent: Agent, uptime: float) -> dict[str, float]:
+def collect_agent_metrics(agent: Agent, uptime: float) -> dict[str, float]:
     """Return the agent's `slave/…` metrics about executors, tasks and resources, by the names that Mesos uses."""
     counters = agent.registry.counters
     executors = [executor for _, executor in agent.registry.executors()]
-    total, used = with_checkpointed(agent.info.resources, agent.checkpointed), _used(agent)
+    total, used = apply_checkpointed(agent.info.resources, agent.checkpointed), _sum_allocated(agent)
     view = {
         "registered": float(agent.master is not None),
         "uptime_secs": uptime,
@@ -186,9 +188,9 @@ def metrics(agent: Agent, uptime: float) -> dict[str, float]:
     }
 
     states = [task.state for executor in executors for task in executor.tasks()]
-    for name in _LIVE:
+    for name in _LIVE_STATES:
         view[f"tasks_{name}"] = float(states.count(TaskState[f"TASK_{name.upper()}"]))
-    for name in (*(f"tasks_{name}" for name in _ENDED), *_COUNTED):
+    for name in (*(f"tasks_{name}" for name in _ENDED_STATES), *_COUNTER_NAMES):
         view[name] = float(counters[name])
 
     for name in _SCALARS:
@@ -203,7 +205,7 @@ def metrics(agent: Agent, uptime: float) -> dict[str, float]:
     return {f"slave/{name}": value for name, value in view.items()}
 
 
-_COUNTED = (
+_COUNTER_NAMES = (
     "container_launch_errors",
     "executors_preempted",
     "executors_terminated",
@@ -218,5 +220,5 @@ def _count(executors: Iterable[ExecutorRecord], state: ExecutorState) -> float:
     return float(sum(executor.state is state for executor in executors))
 
 
-def _used(agent: Agent) -> Resources:
-    return Resources.total(executor.held() for _, executor in agent.registry.executors())
+def _sum_allocated(agent: Agent) -> Resources:
+    return Resources.total(executor.sum_resources() for _, executor in agent.registry.executors())

@@ -26,7 +26,7 @@ from typing import Any, TypeVar
 import msgspec
 from aiohttp import web
 
-from mesosctl.runtime.agent.capacity import shortfalls
+from mesosctl.runtime.agent.capacity import find_shortfalls
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.evictions import Eviction
 from mesosctl.runtime.agent.records import ExecutorState
@@ -79,23 +79,23 @@ class VolumeApi:
 
     def routes(self) -> list[web.RouteDef]:
         return [
-            view_route("/volumes", self._list),
-            view_route("/set-aside", self._set_aside),
-            web.post("/trash/restore", self._restore),
-            web.post("/trash/purge", self._purge),
-            web.post("/trash/receive", self._receive),
+            view_route("/volumes", self._handle_list),
+            view_route("/set-aside", self._handle_set_aside),
+            web.post("/trash/restore", self._handle_restore),
+            web.post("/trash/purge", self._handle_purge),
+            web.post("/trash/receive", self._handle_receive),
         ]
 
-    async def _list(self, request: web.Request) -> Json:
+    async def _handle_list(self, request: web.Request) -> Json:
         """Return the volumes, the entries of the trash, and the entries that were deleted early to free a disk.
 
         The caller sees only those of the roles that it may view. With `measure=true`, their sizes are measured too.
         """
         permit = permit_of(request)
-        volumes = [volume for volume in self._volumes() if permit.allows("view_roles", role_of(volume))]
+        volumes = [volume for volume in self._list_volumes() if permit.allows("view_roles", role_of(volume))]
         entries = [
             trash_entry
-            for trash_entry in self._entries()
+            for trash_entry in self._list_kept_entries()
             if permit.allows("view_roles", role_of(trash_entry.record.volume))
         ]
         live, trashed = (
@@ -106,7 +106,7 @@ class VolumeApi:
 
         def measure() -> None:
             for entry in entries:
-                sizes[str(entry.path)] = entry.used().bytes
+                sizes[str(entry.path)] = entry.measure_size().bytes
             for view in live:
                 with suppress(OSError):
                     sizes[view["path"]] = measure_tree(Path(view["path"]).resolve()).bytes
@@ -117,13 +117,13 @@ class VolumeApi:
         for view in (*live, *trashed):
             view["used_bytes"] = sizes.get(view["path"])
 
-        evictions = self._keeper.evictions.current()
+        evictions = self._keeper.evictions.list_current()
         evicted = [
             _eviction_view(eviction) for eviction in evictions if permit.allows("view_roles", role_of(eviction.volume))
         ]
         return {"retention": self._keeper.retention, "volumes": live, "trash": trashed, "deleted_early": evicted}
 
-    def _set_aside(self, request: web.Request) -> SetAsideItems:
+    def _handle_set_aside(self, request: web.Request) -> SetAsideItems:
         """Return the volumes that cannot be used, and the resources of which the agent has less than is held."""
         permit = permit_of(request)
         volumes = (
@@ -131,21 +131,21 @@ class VolumeApi:
             for unusable in self._agent.set_aside
             if permit.allows("view_roles", role_of(unusable.volume))
         )
-        lacking = shortfalls(self._agent.real_resources, Resources.of(self._agent.info.resources))
+        lacking = find_shortfalls(self._agent.real_resources, Resources.from_messages(self._agent.info.resources))
         return SetAsideItems((*volumes, *lacking))
 
-    async def _restore(self, request: web.Request) -> web.Response:
+    async def _handle_restore(self, request: web.Request) -> web.Response:
         """Put an entry's data into an existing volume, or claim the data for a volume that will be created.
 
         Nothing is awaited between the checks and the change, so no task can start to use the volume in between.
         """
         permit = permit_of(request)
-        call = await _read(request, Restore)
+        call = await _read_call(request, Restore)
         describe(request, target=f"{request.path} {call.entry} {call.volume or call.claim}")
         if bool(call.volume) == bool(call.claim):
             raise Refusal(400, "Expecting either 'volume' or 'claim'")
 
-        entry = self._entry(call.entry, permit)
+        entry = self._get_entry(call.entry, permit)
         if call.claim and entry.state is EntryState.RECEIVING:
             raise Refusal(409, f"The entry '{entry.id}' is still being received")
 
@@ -155,28 +155,28 @@ class VolumeApi:
                 self._keeper.trash.claim(entry, call.claim)
             return web.json_response({})
 
-        volume = self._target(call, entry, permit)
+        volume = self._check_restore_target(call, entry, permit)
         with _reporting_failure():
             if entry.state is EntryState.RECEIVING:
                 self._keeper.trash.complete(entry)
             self._keeper.restore(entry, volume)
         return web.json_response({})
 
-    async def _receive(self, request: web.Request) -> web.Response:
+    async def _handle_receive(self, request: web.Request) -> web.Response:
         """Begin an import into a volume, and respond with the new entry and the directory to write the data to."""
-        call = await _read(request, Receive)
+        call = await _read_call(request, Receive)
         describe(request, target=f"{request.path} {call.volume}")
-        volume = self._writable(call.volume, permit_of(request))
+        volume = self._get_writable_volume(call.volume, permit_of(request))
         with _reporting_failure():
             entry = self._keeper.trash.receive(volume)
         return web.json_response({"entry": entry.id, "path": str(entry.inbox)})
 
-    async def _purge(self, request: web.Request) -> web.Response:
+    async def _handle_purge(self, request: web.Request) -> web.Response:
         """Delete an entry of the trash for good."""
         permit = permit_of(request)
-        call = await _read(request, Purge)
+        call = await _read_call(request, Purge)
         describe(request, target=f"{request.path} {call.entry}")
-        entry = self._entry(call.entry, permit)
+        entry = self._get_entry(call.entry, permit)
         with _reporting_failure():
             self._keeper.trash.condemn(entry)
             # After a timeout the thread goes on deleting. The entry is no longer listed in any case.
@@ -184,24 +184,24 @@ class VolumeApi:
                 await asyncio.wait_for(asyncio.to_thread(self._keeper.trash.erase, entry), _MEASURE_SECONDS)
         return web.json_response({})
 
-    def _entries(self) -> list[Entry]:
-        return [entry for entry in self._keeper.trash.entries(EntryState.KEPT) if entry.path.exists()]
+    def _list_kept_entries(self) -> list[Entry]:
+        return [entry for entry in self._keeper.trash.list_entries(EntryState.KEPT) if entry.path.exists()]
 
-    def _entry(self, id: str, permit: Permit) -> Entry:
+    def _get_entry(self, id: str, permit: Permit) -> Entry:
         """Return the entry with this id. Raises Refusal if there is none, or if the caller may not take its data."""
-        entries = self._entries() + self._keeper.trash.entries(EntryState.RECEIVING)
+        entries = self._list_kept_entries() + self._keeper.trash.list_entries(EntryState.RECEIVING)
         entry = next((entry for entry in entries if entry.id == id), None)
         if entry is None:
             raise Refusal(404, f"The trash has no entry '{id}'")
-        permit.require("destroy_volumes", [_creator(entry.record.volume)])
+        permit.require("destroy_volumes", [_get_creator(entry.record.volume)])
         return entry
 
-    def _target(self, call: Restore, entry: Entry, permit: Permit) -> Resource:
+    def _check_restore_target(self, call: Restore, entry: Entry, permit: Permit) -> Resource:
         """Return the volume that a call names. Raises Refusal unless the entry's data can safely be put into it.
 
         The volume must be on the same disk, not be in use, and be empty unless the call says `replace`.
         """
-        volume = self._writable(call.volume, permit)
+        volume = self._get_writable_volume(call.volume, permit)
         path = self._path(volume)
         if entry.record.inside:
             is_on_its_disk = entry.origin == path
@@ -210,23 +210,23 @@ class VolumeApi:
         if not is_on_its_disk:
             raise Refusal(409, f"Volume '{call.volume}' is not on the disk {entry.disk}")
 
-        if users := self._users(volume):
+        if users := self._find_executors_using(volume):
             raise Refusal(409, f"Volume '{call.volume}' is used by {', '.join(users)}")
         if has_data(path) and not call.replace:
             raise Refusal(409, f"Volume '{call.volume}' is not empty")
         return volume
 
-    def _writable(self, id: str, permit: Permit) -> Resource:
+    def _get_writable_volume(self, id: str, permit: Permit) -> Resource:
         """Return the volume with this persistence id. Raises Refusal unless the caller may replace its data."""
-        volumes = [volume for volume in self._volumes() if persistence_id(volume) == id]
+        volumes = [volume for volume in self._list_volumes() if persistence_id(volume) == id]
         if len(volumes) != 1:
             raise Refusal(404, f"This agent has {len(volumes)} volumes with the id '{id}'")
         (volume,) = volumes
         permit.require("create_volumes", [role_of(volume)])
-        permit.require("destroy_volumes", [_creator(volume)])
+        permit.require("destroy_volumes", [_get_creator(volume)])
         return volume
 
-    def _volumes(self) -> list[Resource]:
+    def _list_volumes(self) -> list[Resource]:
         """Return the agent's persistent volumes, without those that cannot be used."""
         unusable = [item.volume for item in self._agent.set_aside]
         return [resource for resource in self._agent.checkpointed if is_volume(resource) and resource not in unusable]
@@ -234,7 +234,7 @@ class VolumeApi:
     def _path(self, volume: Resource) -> Path:
         return volume_path(self._keeper.work_dir, volume)
 
-    def _users(self, volume: Resource) -> list[str]:
+    def _find_executors_using(self, volume: Resource) -> list[str]:
         """Return the ids of the executors that use a volume.
 
         A command executor counts even after its task has ended, until all processes of its container have exited.
@@ -251,17 +251,17 @@ class VolumeApi:
     def _live_view(self, volume: Resource) -> Json:
         path = self._path(volume)
         return {
-            **_view(volume, path, disk_root(self._keeper.work_dir, volume)),
+            **_volume_view(volume, path, disk_root(self._keeper.work_dir, volume)),
             "created": self._keeper.created.get(str(path)),
             "empty": not has_data(path),
-            "used_by": self._users(volume),
+            "used_by": self._find_executors_using(volume),
             **self._room_view(path, has_own_disk=is_whole_disk(volume), is_young=True),
         }
 
     def _entry_view(self, entry: Entry) -> Json:
         record = entry.record
         return {
-            **_view(record.volume, entry.path, entry.disk),
+            **_volume_view(record.volume, entry.path, entry.disk),
             "entry": entry.id,
             "trashed": record.trashed,
             "expires": record.expires,
@@ -291,7 +291,7 @@ def _eviction_view(eviction: Eviction) -> Json:
     return {"entry": eviction.entry, "id": persistence_id(eviction.volume), "deleted": eviction.deleted}
 
 
-def _view(volume: Resource, path: Path, disk: Path) -> Json:
+def _volume_view(volume: Resource, path: Path, disk: Path) -> Json:
     assert volume.disk is not None
     return {
         "id": persistence_id(volume),
@@ -303,11 +303,11 @@ def _view(volume: Resource, path: Path, disk: Path) -> Json:
     }
 
 
-def _creator(volume: Resource) -> str | None:
+def _get_creator(volume: Resource) -> str | None:
     return volume.disk.persistence.principal if volume.disk and volume.disk.persistence else None
 
 
-async def _read(request: web.Request, call: type[T]) -> T:
+async def _read_call(request: web.Request, call: type[T]) -> T:
     try:
         return msgspec.json.decode(await request.read(), type=call)
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:

@@ -57,14 +57,14 @@ class VolumeKeeper:
     def recover(self, checkpointed: Iterable[Resource]) -> None:
         """Finish any change that the previous agent process left incomplete."""
         volumes = tuple(filter(is_volume, checkpointed))
-        self.trash.settle(volumes)
+        self.trash.repair_records(volumes)
         self.keep(volumes, volumes)
 
     def release(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
         """Record which volumes are about to be destroyed. Call this before the checkpoint forgets them."""
-        known, staying = self._by_identity(before), self._by_identity(now)
+        known, staying = self._index_volumes(before), self._index_volumes(now)
         # If writing the last checkpoint failed, volumes that were announced then still exist.
-        self.trash.settle(known.values())
+        self.trash.repair_records(known.values())
         for identity, volume in known.items():
             if identity not in staying and os.path.isdir(volume_path(self.work_dir, volume)):
                 self.trash.announce(volume, self.retention)
@@ -74,8 +74,8 @@ class VolumeKeeper:
 
         This method raises no exception.
         """
-        known, unusable = self._by_identity(before), []
-        for identity, volume in self._by_identity(now).items():
+        known, unusable = self._index_volumes(before), []
+        for identity, volume in self._index_volumes(now).items():
             try:
                 self._create(volume, is_new=identity not in known)
             except (OSError, ValueError) as error:
@@ -88,12 +88,12 @@ class VolumeKeeper:
         path = volume_path(self.work_dir, volume)
         if not is_whole_disk(volume) and not is_file_name(persistence_id(volume)):
             raise ValueError(f"its id must be a valid name of a directory, of at most {NAME_BYTES} bytes")
-        if is_new and (entry := self.trash.in_the_way_of(volume)):
+        if is_new and (entry := self.trash.find_blocking_entry(volume)):
             raise ValueError(f"{path} holds the entry {entry.id} of the trash; restore or purge it")
 
         path.parent.mkdir(parents=True, exist_ok=True)
         # If data in the trash is claimed for a new volume, that data will become its directory instead.
-        if not (is_new and self.trash.claimed_for(volume)):
+        if not (is_new and self.trash.find_claimed_entry(volume)):
             path.mkdir(exist_ok=True)
 
     def keep(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
@@ -101,8 +101,8 @@ class VolumeKeeper:
 
         Failures are only logged, so that one volume does not hold up the others.
         """
-        known, volumes = self._by_identity(before), self._by_identity(now)
-        for entry in self.trash.entries(EntryState.MOVING):
+        known, volumes = self._index_volumes(before), self._index_volumes(now)
+        for entry in self.trash.list_entries(EntryState.MOVING):
             try:
                 self.trash.move_in(entry)
             except OSError as error:
@@ -122,7 +122,7 @@ class VolumeKeeper:
                 self._create(volume, is_new=False)
 
         if volumes.keys() != known.keys():
-            self._note_creation(volumes.keys() - known.keys(), volumes)
+            self._record_creation_times(volumes.keys() - known.keys(), volumes)
 
     def restore(self, entry: Entry, volume: Resource) -> None:
         """Put an entry's data into an existing volume on the same disk. The volume's old data is moved to the trash."""
@@ -133,7 +133,7 @@ class VolumeKeeper:
             self.trash.move_in(self.trash.announce(volume, retention))
             self.trash.hand_over(volume)
         finally:
-            self.trash.settle((volume,))
+            self.trash.repair_records((volume,))
             volume_path(self.work_dir, volume).mkdir(parents=True, exist_ok=True)
 
     async def run(self) -> None:
@@ -144,42 +144,44 @@ class VolumeKeeper:
 
     async def sweep(self) -> None:
         """Delete the entries of the trash that have expired. If one cannot be deleted, the next sweep tries again."""
-        for entry in self.trash.entries(EntryState.PURGING) + self.trash.overdue():
+        for entry in self.trash.list_entries(EntryState.PURGING) + self.trash.list_expired():
             # It may have been restored while an earlier one was being deleted.
-            if entry in self.trash.entries(EntryState.PURGING) + self.trash.overdue():
+            if entry in self.trash.list_entries(EntryState.PURGING) + self.trash.list_expired():
                 with skip_on_failure(log, f"delete {entry.path}"):
                     self.trash.condemn(entry)
                     await asyncio.to_thread(self.trash.erase, entry)
 
-    async def places(self) -> set[Path]:
-        return {_place(entry) for entry in self._on_shared_disks()}
+    async def list_places(self) -> set[Path]:
+        return {_get_parent_folder(entry) for entry in self._list_entries_on_shared_disks()}
 
-    async def garbage(self, kind: Kind) -> list[Garbage]:
+    async def list_garbage(self, kind: Kind) -> list[Garbage]:
         """Offer the entries of the trash to the garbage collector (see `garbage.py`)."""
         return [
             Garbage(
                 kind,
                 entry.id,
-                (_place(entry),),
-                partial(self._give_up, entry, kind),
-                entry.used,
+                (_get_parent_folder(entry),),
+                partial(self._evict, entry, kind),
+                entry.measure_size,
                 needs_full_disk=self.trash.is_young(entry),
             )
-            for entry in self._on_shared_disks()
-            if _kind(entry) is kind
+            for entry in self._list_entries_on_shared_disks()
+            if _get_garbage_kind(entry) is kind
         ]
 
-    def _on_shared_disks(self) -> list[Entry]:
+    def _list_entries_on_shared_disks(self) -> list[Entry]:
         """Return the entries whose space others could use.
 
         Entries on a MOUNT disk are left out, because nothing else writes to such a disk.
         """
-        entries = self.trash.entries(EntryState.PURGING) + self.trash.disposable()
+        entries = self.trash.list_entries(EntryState.PURGING) + self.trash.list_disposable()
         return [entry for entry in entries if not entry.record.inside]
 
-    async def _give_up(self, entry: Entry, kind: Kind) -> None:
+    async def _evict(self, entry: Entry, kind: Kind) -> None:
         """Delete an entry early because the garbage collector needs its space, and record that for operators."""
-        if entry not in self._on_shared_disks() or _kind(entry) is not kind:  # it was restored meanwhile
+        if (
+            entry not in self._list_entries_on_shared_disks() or _get_garbage_kind(entry) is not kind
+        ):  # it was restored meanwhile
             return
 
         was_promised = entry.state is not EntryState.PURGING
@@ -189,9 +191,9 @@ class VolumeKeeper:
         finally:
             # This is recorded last, because a full disk has room for the record only now.
             if was_promised:
-                self.evictions.note(entry)
+                self.evictions.record_eviction(entry)
 
-    def _by_identity(self, resources: Iterable[Resource]) -> dict[tuple[Path, str], Resource]:
+    def _index_volumes(self, resources: Iterable[Resource]) -> dict[tuple[Path, str], Resource]:
         """Return the volumes among the resources, by their directory and persistence id.
 
         The directory alone would not do, because successive volumes on a MOUNT disk all have the same one.
@@ -202,7 +204,7 @@ class VolumeKeeper:
             if is_volume(volume)
         }
 
-    def _note_creation(self, new: Iterable[tuple[Path, str]], live: Iterable[tuple[Path, str]]) -> None:
+    def _record_creation_times(self, new: Iterable[tuple[Path, str]], live: Iterable[tuple[Path, str]]) -> None:
         """Store the current time for the `new` volumes, and drop the times of those that are no longer `live`."""
         times = self.created | {str(path): self._now() for path, _ in new}
         self.created = {str(path): times[str(path)] for path, _ in live if str(path) in times}
@@ -210,14 +212,14 @@ class VolumeKeeper:
             write_durably(Path(self.work_dir, CREATED), msgspec.json.encode(self.created))
 
 
-def _kind(entry: Entry) -> Kind:
+def _get_garbage_kind(entry: Entry) -> Kind:
     # The entry is already marked for deletion, so it counts as the cheapest kind.
     if entry.state is EntryState.PURGING:
         return Kind.CACHED_FILE
     return Kind.WAITING_DATA if entry.record.claim else Kind.TRASH
 
 
-def _place(entry: Entry) -> Path:
+def _get_parent_folder(entry: Entry) -> Path:
     """Return the folder that holds an entry's data, by which the garbage collector finds its file system.
 
     The root of the disk would not do, because the folder `volumes` may be a file system of its own.

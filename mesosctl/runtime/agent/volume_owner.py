@@ -13,7 +13,7 @@ from pathlib import Path
 
 from mesosctl.runtime.agent.trash import is_trash
 from mesosctl.runtime.agent.trees import walk_tree
-from mesosctl.runtime.agent.volumes import existing_path, is_volume, share_volume
+from mesosctl.runtime.agent.volumes import is_volume, require_volume_path, share_volume
 from mesosctl.runtime.process.user import ROOT, Ids
 from mesosctl.runtime.protocol.resources import Resource, Volume
 
@@ -32,7 +32,7 @@ def give_volumes(work_dir: str, resources: Iterable[Resource], users: Sequence[I
     A shared or read-only volume keeps its owner, and the users are only granted access.
     """
     for resource in filter(is_volume, resources):
-        volume = existing_path(work_dir, resource)
+        volume = require_volume_path(work_dir, resource)
         mount = resource.disk.volume if resource.disk else None
         if resource.shared is not None or (mount and mount.mode is Volume.Mode.RO):
             for user in users:
@@ -55,7 +55,7 @@ def give_volume(volume: Path, users: Sequence[Ids]) -> None:
 
     previous = ROOT.uid if _ran_as_root(volume) else volume.stat().st_uid
     if all(user.uid != previous for user in unprivileged):
-        _transfer(volume, previous, unprivileged[0])
+        _transfer_ownership(volume, previous, unprivileged[0])
 
 
 def _ran_as_root(volume: Path) -> bool:
@@ -66,7 +66,7 @@ def _ran_as_root(volume: Path) -> bool:
     return True
 
 
-def _transfer(volume: Path, previous: int, user: Ids) -> None:
+def _transfer_ownership(volume: Path, previous: int, user: Ids) -> None:
     """Give the files of a volume from the uid `previous` to `user`.
 
     The volume's own directory is changed last, so that the next launch completes a transfer that was interrupted.

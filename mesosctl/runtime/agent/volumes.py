@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from mesosctl.runtime.agent.sandbox import link_within
-from mesosctl.runtime.posix_acl import admit
+from mesosctl.runtime.posix_acl import grant_full_access
 from mesosctl.runtime.process.user import ROOT, Ids, ids_of
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.resources import Resources
@@ -32,7 +32,7 @@ def persistence_id(volume: Resource) -> str:
 
 
 def role_of(volume: Resource) -> str:
-    (role,) = Resources.of([volume]).reservations()
+    (role,) = Resources.from_messages([volume]).reservations()
     return role
 
 
@@ -46,7 +46,7 @@ def without_volumes(resources: Iterable[Resource], keys: Collection[tuple[str, s
     remaining: list[Resource] = []
     for resource in resources:
         if is_volume(resource) and volume_key(resource) in keys:
-            remaining += Resources.of([resource]).without_volumes().checkpointed().messages()
+            remaining += Resources.from_messages([resource]).without_volumes().select_checkpointed().to_messages()
         else:
             remaining.append(resource)
     return tuple(remaining)
@@ -90,13 +90,13 @@ def link_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource], use
         if os.path.isabs(name) or ".." in Path(name).parts or not Path(name).parts:
             raise ValueError(f"The path '{name}' of a persistent volume must be within the sandbox")
 
-        source = existing_path(work_dir, resource)
+        source = require_volume_path(work_dir, resource)
         if user is not None:
             share_volume(source, ids_of(user))
         link_within(sandbox, Path(sandbox, name), source)
 
 
-def bind_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource]) -> list[str]:
+def make_volume_binds(work_dir: str, sandbox: str, resources: Iterable[Resource]) -> list[str]:
     """Return the volumes among the resources as Docker bind mounts, `source:target:mode`.
 
     A relative target is placed in `sandbox`. Raises ValueError if a volume does not exist.
@@ -106,7 +106,7 @@ def bind_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource]) -> 
         if resource.disk is None or resource.disk.volume is None or not is_volume(resource):
             continue
         volume = resource.disk.volume
-        source = existing_path(work_dir, resource)
+        source = require_volume_path(work_dir, resource)
         mode = "ro" if volume.mode is Volume.Mode.RO else "rw"
         binds.append(f"{source}:{os.path.join(sandbox, volume.container_path)}:{mode}")
     return binds
@@ -129,10 +129,10 @@ def share_volume(volume: Path, user: Ids) -> None:
     if owner == os.geteuid():
         os.chown(volume, *user)
     elif user.uid not in (owner, ROOT.uid):
-        admit(volume, user.uid)
+        grant_full_access(volume, user.uid)
 
 
-def existing_path(work_dir: str, resource: Resource) -> Path:
+def require_volume_path(work_dir: str, resource: Resource) -> Path:
     """Return the directory of a persistent volume. Raises ValueError if it is missing."""
     volume = volume_path(work_dir, resource)
     if not volume.is_dir():

@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from mesosctl.runtime.agent.core import Agent
-from mesosctl.runtime.agent.listeners import Listener, any_is_bound, describe, listeners
+from mesosctl.runtime.agent.listeners import Listener, any_is_bound, describe_listener, find_listeners
 from mesosctl.runtime.agent.master_link import MasterLink
 from mesosctl.runtime.agent.records import ExecutorRecord, LaunchError
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
@@ -47,7 +47,7 @@ class Withholding:
         """The agent's ports on which another program was found listening."""
         self._engine = engine
         if engine:
-            engine.on_change = self._report
+            engine.on_change = self._report_if_changed
 
     async def require_free_ports(self, executor: ExecutorRecord) -> None:
         """Raise LaunchError if a program already listens on one of the ports of a container that is about to start.
@@ -60,29 +60,29 @@ class Withholding:
             return
 
         await asyncio.sleep(_CLOSING_SECONDS)
-        listening = await self._listeners()
+        listening = await self._find_listeners()
         if not (occupied := ports & listening.keys()):
             return
 
         others = (other for _, other in self._agent.registry.executors() if other is not executor)
         ports_of_others = _ports_of(resource for other in others for resource in other.resources())
         self._ports |= (_ports_of(self._agent.info.resources) & listening.keys()) - ports_of_others
-        self._report()
+        self._report_if_changed()
 
-        program = await asyncio.to_thread(describe, listening[min(occupied)])
+        program = await asyncio.to_thread(describe_listener, listening[min(occupied)])
         log.warning("Not offering %d ports that are in use, such as %d by %s", len(self._ports), min(occupied), program)
         raise LaunchError(f"Port {min(occupied)} is already in use by {program}")
 
-    def volumes_changed(self) -> None:
+    def on_volumes_changed(self) -> None:
         """Report to the master after volumes have changed, even if the same resources are withheld as before.
 
         The master stops offering a MOUNT disk as soon as its volume is destroyed, and waits for this report.
         """
         if any(map(is_whole_disk, self._agent.info.resources)):
-            self._master.withhold(self._withheld())
+            self._master.withhold(self._compute_withheld())
 
-    def host_is_stopping(self) -> None:
-        self._report()
+    def on_host_stopping(self) -> None:
+        self._report_if_changed()
 
     async def run(self) -> None:
         """Regularly stop withholding the ports and disks that have become free. Never returns.
@@ -94,26 +94,26 @@ class Withholding:
             if self._agent.master and self._agent.release_claims():
                 self._master.register_again()
             if watched := set(self._ports):
-                freed = watched - (await self._listeners()).keys()
+                freed = watched - (await self._find_listeners()).keys()
                 self._ports -= freed
-            self._report()
+            self._report_if_changed()
             await asyncio.sleep(_WATCH_SECONDS)
 
-    async def _listeners(self) -> dict[int, Listener]:
+    async def _find_listeners(self) -> dict[int, Listener]:
         try:
-            return await asyncio.to_thread(listeners, self._ip)
+            return await asyncio.to_thread(find_listeners, self._ip)
         except OSError as error:
             log.warning("Cannot tell which ports are in use: %s", error)
             return {}
 
-    def _report(self) -> None:
-        if (withheld := self._withheld()) != self._master.withheld:
+    def _report_if_changed(self) -> None:
+        if (withheld := self._compute_withheld()) != self._master.withheld:
             self._master.withhold(withheld)
 
-    def _withheld(self) -> Withheld:
-        occupied = self._volumes.trash.occupied_disks()
+    def _compute_withheld(self) -> Withheld:
+        occupied = self._volumes.trash.list_occupied_disks()
         disks = (disk for disk in self._agent.info.resources if is_whole_disk(disk))
-        roots = (_root(disk) for disk in disks if disk_root(self._volumes.work_dir, disk) in occupied)
+        roots = (_get_mount_root(disk) for disk in disks if disk_root(self._volumes.work_dir, disk) in occupied)
         is_stopping = self._agent.host_shutdown.has_begun
         return Withheld(
             disks=frozenset(roots),
@@ -123,7 +123,7 @@ class Withholding:
         )
 
 
-def _root(disk: Resource) -> str:
+def _get_mount_root(disk: Resource) -> str:
     """Return the root of a MOUNT disk as the master knows it, which may be relative to the work directory."""
     source = disk.disk.source if disk.disk else None
     return (source.mount.root if source and source.mount else None) or ""

@@ -37,7 +37,7 @@ def backend_name(route: IngressRoute) -> str:
     return f"{route.app[1:].replace('/', '_')}:{route.index}"
 
 
-def usable(upstreams: tuple[Upstream, ...], in_use: set[str]) -> list[Upstream]:
+def select_upstreams(upstreams: tuple[Upstream, ...], in_use: set[str]) -> list[Upstream]:
     """Return the tasks that should get requests. `in_use` has the ids of the tasks that get requests now.
 
     A task qualifies if it is ready, or if its health is unknown and it is already in use. If none qualifies, all

@@ -28,7 +28,7 @@ log = logging.getLogger(__name__)
 T = TypeVar("T")
 
 _TIMEOUT = aiohttp.ClientTimeout(total=30, sock_connect=2, sock_read=10)
-_LEADER = "X-Marathon-Leader"
+_LEADER_HEADER = "X-Marathon-Leader"
 FIRST_ANSWER_SECONDS = 0.5
 """After this time, the first answer is overdue. Marathon normally sends it at once."""
 NEXT_ANSWER_SECONDS = 5.5
@@ -87,7 +87,7 @@ class MarathonFollower(ABC):
                 log.info("Marathon at %s does not answer, and %s leads now", url, self._leader)
                 url = new_leader.url
             except (aiohttp.ClientError, OSError, msgspec.MsgspecError) as error:
-                self._failed(url, error)
+                self._record_failure(url, error)
                 url = access.marathons[(access.marathons.index(url) + 1) % len(access.marathons)]
                 await asyncio.sleep(self._retry_seconds)
 
@@ -98,7 +98,9 @@ class MarathonFollower(ABC):
         `digest` is empty for the first request. The call is cancelled if a new leader is found meanwhile.
         """
 
-    async def _next_answer(self, session: aiohttp.ClientSession, url: str, path: str, digest: str, kind: type[T]) -> T:
+    async def _fetch_next_answer(
+        self, session: aiohttp.ClientSession, url: str, path: str, digest: str, kind: type[T]
+    ) -> T:
         """Send one long-poll request for `path`, and return the answer decoded as `kind`. A helper for `_poll`."""
         async with session.get(f"{url}{path}", params={"after": digest}, raise_for_status=True) as response:
             answer = msgspec.json.decode(await response.read(), type=kind)
@@ -109,17 +111,17 @@ class MarathonFollower(ABC):
     async def _follow_at(self, access: MarathonAccess, url: str) -> None:
         """Poll the Marathon server at `url` until the settings change or an error is raised."""
         others = [other for other in access.marathons if other != url]
-        async with self._session(access) as session:
+        async with self._create_session(access) as session:
             self.connection = MarathonConnection(session, url)
             try:
                 digest = ""
                 while access is self._access():
-                    digest = await self._poll_while_it_leads(session, url, digest, others)
+                    digest = await self._poll_or_detect_failover(session, url, digest, others)
                     self._is_failing = False
             finally:
                 self.connection = None
 
-    async def _poll_while_it_leads(
+    async def _poll_or_detect_failover(
         self, session: aiohttp.ClientSession, url: str, digest: str, others: list[str]
     ) -> str:
         """Run `_poll` once and return the new digest, while watching the servers `others` for a new leader.
@@ -129,7 +131,7 @@ class MarathonFollower(ABC):
         overdue_after = NEXT_ANSWER_SECONDS if digest else FIRST_ANSWER_SECONDS
         poll = asyncio.create_task(self._poll(session, url, digest))
         leader_watches = {
-            asyncio.create_task(self._new_leader(session, other, overdue_after)): other for other in others
+            asyncio.create_task(self._wait_for_new_leader(session, other, overdue_after)): other for other in others
         }
 
         tasks = [poll, *leader_watches]
@@ -146,7 +148,7 @@ class MarathonFollower(ABC):
         self._leader = watch.result()
         raise _NewLeaderError(leader_watches[watch])
 
-    async def _new_leader(self, session: aiohttp.ClientSession, url: str, delay: float) -> str:
+    async def _wait_for_new_leader(self, session: aiohttp.ClientSession, url: str, delay: float) -> str:
         """Wait `delay` seconds, then keep asking the server at `url` for the leader. Return it once it has changed."""
         pause = delay
         while True:
@@ -154,7 +156,7 @@ class MarathonFollower(ABC):
             pause = self._retry_seconds
             with suppress(aiohttp.ClientError, OSError):
                 async with session.get(f"{url}/v2/leader") as response:
-                    leader = response.headers.get(_LEADER)
+                    leader = response.headers.get(_LEADER_HEADER)
                 if leader not in (None, self._leader):
                     return leader
                 if response.status < 500:
@@ -162,7 +164,7 @@ class MarathonFollower(ABC):
                     # its load.
                     pause = NEXT_ANSWER_SECONDS
 
-    def _session(self, access: MarathonAccess) -> aiohttp.ClientSession:
+    def _create_session(self, access: MarathonAccess) -> aiohttp.ClientSession:
         login = {"Authorization": f"Basic {b64encode(access.login.encode()).decode()}"} if access.login else {}
         connector = aiohttp.TCPConnector(ssl=client_tls.create_context(ca_pem=access.authorities))
         tracing = aiohttp.TraceConfig()
@@ -174,9 +176,9 @@ class MarathonFollower(ABC):
     ) -> None:
         """Remember the leader that a poll's response header reports. aiohttp calls this after every request."""
         if not request.url.path.endswith("/v2/leader"):
-            self._leader = request.response.headers.get(_LEADER, self._leader)
+            self._leader = request.response.headers.get(_LEADER_HEADER, self._leader)
 
-    def _failed(self, url: str, error: Exception) -> None:
+    def _record_failure(self, url: str, error: Exception) -> None:
         """Store an error in `trouble`. Only the first of consecutive failures is logged."""
         reason = f"status {error.status}" if isinstance(error, aiohttp.ClientResponseError) else str(error)
         self.trouble = f"cannot follow Marathon at {url}: {reason or 'no answer in time'}"

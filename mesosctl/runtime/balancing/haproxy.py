@@ -23,10 +23,10 @@ STOP_SECONDS = 20
 """How long open connections get to finish when HAProxy is stopped."""
 _MASTER, _WORKER = "master.sock", "worker.sock"
 _POLL_SECONDS = 0.02
-_GLANCE_SECONDS = 1.0
+_PROBE_SECONDS = 1.0
 """The timeout for probing a new worker. One that fails to start may never answer a connection to its socket."""
-_MOST_DESCRIPTORS = 2**20
-_COMMANDS_A_LINE = 20
+_MAX_DESCRIPTORS = 2**20
+_COMMANDS_PER_LINE = 20
 _NOT_LOADED = "HAProxy did not load its configuration; its messages are in the log"
 _MASTER_LINE = re.compile(r"(?m)^(\d+) +master +(?:\d+ +)?(\d+) +(?:\[failed|\d+d)")
 """Matches the master's line in the output of `show proc`, and captures its pid and its number of reloads.
@@ -53,18 +53,18 @@ class _Processes(NamedTuple):
     """The pids of all workers, including old ones and one that is still starting."""
 
 
-def connection_limit() -> str:
+def render_connection_limit() -> str:
     """Return the lines for HAProxy's `global` section that set `maxconn` from the limit on open files.
 
     By default, HAProxy reserves a descriptor for the health check of every server slot, although few checks run at a
     time. More apps would then leave fewer connections, until HAProxy refused to start. Each connection needs two
     descriptors.
     """
-    descriptors = min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], _MOST_DESCRIPTORS)
+    descriptors = min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], _MAX_DESCRIPTORS)
     return f"  maxconn {descriptors * 2 // 5}\n  no strict-limits"
 
 
-class HaproxyPlace(Protocol):
+class HaproxyPaths(Protocol):
     """The settings that locate the HAProxy program, and the directory for its configuration and sockets."""
 
     @property
@@ -76,7 +76,7 @@ class HaproxyPlace(Protocol):
 class Haproxy:
     """One HAProxy master process with its workers. The first `load` starts it."""
 
-    def __init__(self, settings: HaproxyPlace) -> None:
+    def __init__(self, settings: HaproxyPaths) -> None:
         self._program = settings.haproxy
         self._folder = Path(settings.run_dir)
         self._file = self._folder / "haproxy.cfg"
@@ -88,7 +88,7 @@ class Haproxy:
     def has_exited(self) -> bool:
         return self._process is not None and self._process.returncode is not None
 
-    async def objection(self, configuration: str) -> str:
+    async def check_configuration(self, configuration: str) -> str:
         """Have HAProxy validate a configuration. Return its error message, or "" if the configuration is valid."""
         candidate = self._folder / "candidate.cfg"
         candidate.write_text(configuration)
@@ -112,32 +112,32 @@ class Haproxy:
         try:
             async with asyncio.timeout(START_SECONDS):
                 before = await self._begin_load()
-                self._worker = await self._new_worker(before)
+                self._worker = await self._wait_for_new_worker(before)
         except TimeoutError:
             raise HaproxyError(f"HAProxy did not load its configuration within {START_SECONDS} seconds") from None
 
-    async def tell(self, commands: Sequence[str]) -> None:
+    async def run_commands(self, commands: Sequence[str]) -> None:
         """Run commands of HAProxy's runtime API in every worker.
 
         Old workers get them too, because their clients may still send one more request. Raises HaproxyError only if the
         current worker does not answer or rejects a command.
         """
-        processes = await self._processes()
+        processes = await self._query_processes()
         if not processes or self._worker not in processes.workers:
             raise HaproxyError("HAProxy does not answer")
 
         for worker in processes.workers:
-            for start in range(0, len(commands), _COMMANDS_A_LINE):
-                batch = commands[start : start + _COMMANDS_A_LINE]
-                reply = await self._ask(_MASTER, "; ".join(f"@!{worker} {command}" for command in batch))
+            for start in range(0, len(commands), _COMMANDS_PER_LINE):
+                batch = commands[start : start + _COMMANDS_PER_LINE]
+                reply = await self._send_command(_MASTER, "; ".join(f"@!{worker} {command}" for command in batch))
                 lines = ["no answer"] if reply is None else reply.splitlines()
                 errors = [line for line in lines if line and not re.search("changed|no need to change", line)]
                 if errors and worker == self._worker:
                     raise HaproxyError(f"HAProxy's runtime API: {errors[0]}")
 
-    async def failed_servers(self) -> set[tuple[str, str]]:
+    async def list_down_servers(self) -> set[tuple[str, str]]:
         """Return (backend name, server name) for each server that is down. Free slots count as down too."""
-        table = await self._ask(_WORKER, "show servers state") or ""
+        table = await self._send_command(_WORKER, "show servers state") or ""
         return set(_DOWN_SERVER.findall(table))
 
     async def stop(self) -> None:
@@ -158,11 +158,11 @@ class Haproxy:
             master = f"{self._folder}/{_MASTER},mode,600"
             self._process = await asyncio.create_subprocess_exec(self._program, "-W", "-S", master, "-f", self._file)
             return _Processes(reloads=0, workers=[])
-        before = await self._answering_master()
+        before = await self._wait_for_master()
         self._process.send_signal(signal.SIGUSR2)
         return before
 
-    async def _new_worker(self, before: _Processes) -> int:
+    async def _wait_for_new_worker(self, before: _Processes) -> int:
         """Wait until a worker that is not in `before` is serving, and return its pid.
 
         Being listed by the master is not enough. From HAProxy 3.1 on, the master lists a worker before the worker has
@@ -173,32 +173,35 @@ class Haproxy:
         """
         while True:
             await asyncio.sleep(_POLL_SECONDS)
-            processes = await self._answering_master()
+            processes = await self._wait_for_master()
             new_workers = set(processes.workers) - set(before.workers)
             if not new_workers and processes.reloads > before.reloads:
                 raise HaproxyError(_NOT_LOADED)
 
-            worker = _process_id(await self._ask(_WORKER, "show info", _GLANCE_SECONDS)) if new_workers else None
-            if worker in new_workers and _process_id(await self._ask(_MASTER, f"@!{worker} show info")) == worker:
+            worker = _parse_pid(await self._send_command(_WORKER, "show info", _PROBE_SECONDS)) if new_workers else None
+            if (
+                worker in new_workers
+                and _parse_pid(await self._send_command(_MASTER, f"@!{worker} show info")) == worker
+            ):
                 return worker
 
-    async def _answering_master(self) -> _Processes:
+    async def _wait_for_master(self) -> _Processes:
         """Wait until the master answers, and return its process list. Raises HaproxyError if it has exited."""
-        while not (processes := await self._processes()):
+        while not (processes := await self._query_processes()):
             if self.has_exited:
                 raise HaproxyError(_NOT_LOADED)
             await asyncio.sleep(_POLL_SECONDS)
         return processes
 
-    async def _processes(self) -> _Processes | None:
+    async def _query_processes(self) -> _Processes | None:
         """Ask the master for its process list. Return None while it is starting or reloading."""
-        table = await self._ask(_MASTER, "show proc") or ""
+        table = await self._send_command(_MASTER, "show proc") or ""
         master = _MASTER_LINE.search(table)
         if not (master and self._process and int(master[1]) == self._process.pid):
             return None
         return _Processes(int(master[2]), [int(pid) for pid in re.findall(r"(?m)^(\d+) +worker", table)])
 
-    async def _ask(self, socket_name: str, line: str, seconds: float = 10) -> str | None:
+    async def _send_command(self, socket_name: str, line: str, seconds: float = 10) -> str | None:
         """Send a line to the master's or the worker's socket, and return the reply, or None if there is none in
         time.
         """
@@ -213,7 +216,7 @@ class Haproxy:
             return None
 
 
-def _process_id(info: str | None) -> int | None:
+def _parse_pid(info: str | None) -> int | None:
     """Return the pid in the output of `show info`, or None if it has none."""
     line = re.search(r"(?m)^Pid: (\d+)$", info or "")
     return int(line[1]) if line else None

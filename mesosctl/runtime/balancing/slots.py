@@ -32,7 +32,7 @@ def assign_slots(route: IngressRoute, present: Sequence[ServerSlot]) -> tuple[Se
     return tuple(slot if slot in addresses else next(new_addresses, None) for slot in widened)
 
 
-def slot_commands(old: ProxyBackend | None, new: ProxyBackend) -> list[str]:
+def build_slot_commands(old: ProxyBackend | None, new: ProxyBackend) -> list[str]:
     """Return the runtime API commands that change the slots of `old` into those of `new`.
 
     Additions come before removals, so that the backend is not empty in between.
@@ -50,7 +50,7 @@ def slot_commands(old: ProxyBackend | None, new: ProxyBackend) -> list[str]:
     return additions + removals
 
 
-def failed_slots(backend: ProxyBackend, failed_servers: Collection[tuple[str, str]]) -> set[tuple[str, int]]:
+def find_down_addresses(backend: ProxyBackend, failed_servers: Collection[tuple[str, str]]) -> set[tuple[str, int]]:
     """Return the addresses of a backend's tasks that HAProxy has marked as down.
 
     `failed_servers` is the result of `Haproxy.list_down_servers`.

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import msgspec
 
-from mesosctl.runtime.addresses import address_text
+from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.http.credentials import read_logins
 
 ZOOKEEPER_SCHEME = "zk://"
@@ -48,7 +48,7 @@ class HostPort(msgspec.Struct, frozen=True):
     port: int
 
     def __str__(self) -> str:
-        return address_text(self.host, self.port)
+        return format_host_and_port(self.host, self.port)
 
 
 MasterAddress = ZooKeeperUrl | HostPort

@@ -47,18 +47,18 @@ async def detect(
         yield await _resolve(address)
         await asyncio.get_running_loop().create_future()
     else:
-        async with aclosing(_leaders(address, session_timeout)) as leaders:
+        async with aclosing(_watch_leaders(address, session_timeout)) as leaders:
             async for leader in leaders:
                 yield leader
 
 
-def endpoint(master: MasterInfo) -> str:
+def format_endpoint(master: MasterInfo) -> str:
     """Return the address of a master's API as ip:port."""
     ip = master.address.ip if master.address and master.address.ip else _ip_text(master.ip)
     return str(HostPort(ip, master.address.port if master.address else master.port))
 
 
-async def leader_at(session: ZooKeeperSession, path: str, *, watch: bool) -> MasterInfo | None:
+async def read_leader(session: ZooKeeperSession, path: str, *, watch: bool) -> MasterInfo | None:
     """Return the MasterInfo of the candidate with the lowest number, or None if there is none or it is unreadable.
 
     With `watch`, the session calls its callback when the result may have changed.
@@ -72,7 +72,7 @@ async def leader_at(session: ZooKeeperSession, path: str, *, watch: bool) -> Mas
                 return None
             # The path was created just now. List it again, so that its children are watched.
 
-    for name in candidates(names):
+    for name in sort_candidates(names):
         try:
             content, _ = await session.get(f"{path}/{name}")
         except NoNodeError:
@@ -85,17 +85,19 @@ async def leader_at(session: ZooKeeperSession, path: str, *, watch: bool) -> Mas
     return None
 
 
-def candidates(names: list[str]) -> list[str]:
+def sort_candidates(names: list[str]) -> list[str]:
     """Return those of the child nodes `names` that are candidates, in order of their numbers. The first one leads."""
     numbered = [(name.removeprefix(LABEL), name) for name in names if name.startswith(LABEL)]
-    return [name for number, name in sorted((pair for pair in numbered if pair[0].isdecimal()), key=_number)]
+    return [
+        name for number, name in sorted((pair for pair in numbered if pair[0].isdecimal()), key=_get_sequence_number)
+    ]
 
 
-def _number(numbered: tuple[str, str]) -> int:
+def _get_sequence_number(numbered: tuple[str, str]) -> int:
     return int(numbered[0])
 
 
-async def _leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGenerator[MasterInfo | None, None]:
+async def _watch_leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGenerator[MasterInfo | None, None]:
     """Yield the leader that ZooKeeper reports, at first and after each change.
 
     The last known leader stays valid during a short loss of connection. After `session_timeout` seconds without a
@@ -113,9 +115,9 @@ async def _leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGenerator[
         while True:
             changed.clear()
             try:
-                leader = await leader_at(session, url.path, watch=True) if session.connected else last_leader
+                leader = await read_leader(session, url.path, watch=True) if session.connected else last_leader
             except KazooException as error:
-                log.warning("Cannot get the leader from ZooKeeper at %s: %s", url.servers, _said(error))
+                log.warning("Cannot get the leader from ZooKeeper at %s: %s", url.servers, _describe_error(error))
                 leader = last_leader
                 loop.call_later(RETRY_SECONDS, changed.set)
 
@@ -185,5 +187,5 @@ def _ip_text(number: int) -> str:
     return str(ipaddress.IPv4Address(number.to_bytes(4, sys.byteorder)))
 
 
-def _said(error: Exception) -> str:
+def _describe_error(error: Exception) -> str:
     return str(error) or type(error).__name__

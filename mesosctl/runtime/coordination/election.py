@@ -24,7 +24,7 @@ import time
 from contextlib import suppress
 
 from mesosctl.runtime.coordination.address import ZooKeeperUrl
-from mesosctl.runtime.coordination.detection import LABEL, candidates
+from mesosctl.runtime.coordination.detection import LABEL, sort_candidates
 from mesosctl.runtime.coordination.release import SessionReleaser
 from mesosctl.runtime.coordination.session import (
     AuthFailedError,
@@ -40,7 +40,7 @@ from mesosctl.runtime.protocol.errors import DecodeError
 log = logging.getLogger(__name__)
 
 CHECKS_PER_TIMEOUT = 4
-LASTING = 0.85
+LEASE_FRACTION = 0.85
 """The length of the lease, as a fraction of the session timeout.
 
 It is less than 1 because ZooKeeper's servers report live sessions to their own leader only about once a second.
@@ -71,8 +71,8 @@ class Election:
         self.changed = asyncio.Event()
         """Set when `leader` or `leads` changes; the waiter clears it."""
 
-        self._due = asyncio.Event()
-        self.session = ZooKeeperSession(url, session_timeout, self._due.set)
+        self._check_due = asyncio.Event()
+        self.session = ZooKeeperSession(url, session_timeout, self._check_due.set)
         self._releaser = SessionReleaser(url)
 
         self._info = info
@@ -87,7 +87,7 @@ class Election:
         return monotonic() < self._valid_until
 
     @property
-    def _patience(self) -> float:
+    def _check_timeout(self) -> float:
         """The seconds that a check may take. A leader waits only until its lease ends."""
         return max(RETRY_SECONDS, self._valid_until - monotonic()) if self.leads else self._timeout
 
@@ -101,12 +101,12 @@ class Election:
         try:
             while True:
                 # Cleared before the check, so that a change during it causes another one.
-                self._due.clear()
+                self._check_due.clear()
                 pause = self._timeout / CHECKS_PER_TIMEOUT
                 if key := self.session.key:
-                    self._releaser.entrust(key)
+                    self._releaser.register_session(key)
                     try:
-                        async with asyncio.timeout(self._patience):
+                        async with asyncio.timeout(self._check_timeout):
                             await self._check()
                     except TimeoutError:
                         log.warning("ZooKeeper is not responding")
@@ -124,10 +124,10 @@ class Election:
                 # Only the end of the lease deposes a leader. If one failed check did, each restart of a ZooKeeper
                 # server could cause a failover.
                 if not self.valid:
-                    self._know(None, leads=False)
+                    self._publish_result(None, leads=False)
 
                 # Wake up no later than the end of the lease, to step down in time.
-                await self._wait(min(pause, max(0.0, self._valid_until - monotonic()) or pause))
+                await self._wait_until_due(min(pause, max(0.0, self._valid_until - monotonic()) or pause))
         finally:
             has_lease = self.valid
             # Give up the lease first, because another master leads as soon as the session is closed.
@@ -148,8 +148,8 @@ class Election:
             with suppress(TimeoutError):
                 async with asyncio.timeout(RECONNECT_SECONDS):
                     while has_place and not self.session.connected:
-                        self._due.clear()
-                        await self._due.wait()
+                        self._check_due.clear()
+                        await self._check_due.wait()
         finally:
             await self.session.close()
 
@@ -160,15 +160,15 @@ class Election:
 
         if self._node is None:
             await self.session.ensure(self.url.path)
-        names = await self._candidates()
+        names = await self._list_candidates()
         # The name alone proves nothing: if the path was recreated, another candidate may have the same number.
-        if not await self._is_own(names):
-            self._node = await self._enter(names)
-            names = await self._candidates()
+        if not await self._owns_node(names):
+            self._node = await self._ensure_own_node(names)
+            names = await self._list_candidates()
 
         leading_node = names[0] if names else None
         if leading_node != self._leading_node or self.leader is None:
-            leader = await self._read(leading_node) if leading_node else None
+            leader = await self._read_candidate(leading_node) if leading_node else None
         else:
             leader = self.leader
         self._leading_node = leading_node
@@ -176,20 +176,20 @@ class Election:
         leads = leading_node is not None and leading_node == self._node
         if leads:
             await self.session.set(f"{self.url.path}/{leading_node}", encode(self._info))
-        self._valid_until = started_at + self._timeout * LASTING
-        self._know(leader, leads=leads)
+        self._valid_until = started_at + self._timeout * LEASE_FRACTION
+        self._publish_result(leader, leads=leads)
 
-    async def _candidates(self) -> list[str]:
-        return candidates(await self.session.children(self.url.path, watch=True))
+    async def _list_candidates(self) -> list[str]:
+        return sort_candidates(await self.session.children(self.url.path, watch=True))
 
-    async def _is_own(self, names: list[str]) -> bool:
+    async def _owns_node(self, names: list[str]) -> bool:
         """Return whether the node that this master created is among `names`, and belongs to the current session."""
         if self._node not in names:
             return False
         state = await self.session.exists(f"{self.url.path}/{self._node}")
         return state is not None and state.owner_session_id == self.session.id
 
-    async def _enter(self, names: list[str]) -> str:
+    async def _ensure_own_node(self, names: list[str]) -> str:
         """Return the name of this session's candidate node, and create the node if there is none."""
         # An earlier creation may have succeeded although its answer was lost. Creating a second node would orphan the
         # first, and nobody would lead once the orphan had the lowest number.
@@ -203,7 +203,7 @@ class Election:
         log.info("Joined the election as %s", path)
         return path.rpartition("/")[2]
 
-    async def _read(self, name: str) -> MasterInfo | None:
+    async def _read_candidate(self, name: str) -> MasterInfo | None:
         """Return the MasterInfo in a candidate's node, or None if the node is gone or unreadable."""
         with suppress(NoNodeError):
             content, _ = await self.session.get(f"{self.url.path}/{name}")
@@ -213,12 +213,12 @@ class Election:
                 log.error("Cannot read the leading master's %s: %s", name, error)
         return None
 
-    def _know(self, leader: MasterInfo | None, *, leads: bool) -> None:
+    def _publish_result(self, leader: MasterInfo | None, *, leads: bool) -> None:
         if leader != self.leader or leads != self.leads:
             self.leader, self.leads = leader, leads
             self.changed.set()
 
-    async def _wait(self, seconds: float) -> None:
+    async def _wait_until_due(self, seconds: float) -> None:
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
-                await self._due.wait()
+                await self._check_due.wait()

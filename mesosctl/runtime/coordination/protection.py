@@ -13,13 +13,13 @@ from contextlib import suppress
 
 from kazoo.security import ACL, CREATOR_ALL_ACL, OPEN_ACL_UNSAFE
 
-from mesosctl.runtime.coordination.detection import candidates
+from mesosctl.runtime.coordination.detection import sort_candidates
 from mesosctl.runtime.coordination.session import KazooException, NoAuthError, NoNodeError, ZooKeeperSession
 
 log = logging.getLogger(__name__)
 
 RETRY_SECONDS = 2.0
-AT_ONCE = 8
+CONCURRENT_CHANGES = 8
 """How many sibling nodes are changed at the same time. A small number avoids delaying the leader's own requests."""
 _ROOTS = ("/zookeeper/quota", "/zookeeper", "/")
 """The nodes that everybody may change in a new ZooKeeper ensemble."""
@@ -58,11 +58,11 @@ class Protection:
         self._session = session
         self._path = path
         self._election = election or path
-        self._hidden = CREATOR_ALL_ACL if election else session.acl
-        self.acl: list[ACL] = session.acl if session.url.credentials is None else self._hidden
+        self._data_acl = CREATOR_ALL_ACL if election else session.acl
+        self.acl: list[ACL] = session.acl if session.url.credentials is None else self._data_acl
         """The ACL for new nodes below the path, other than candidates."""
 
-    async def is_missing(self) -> bool:
+    async def check_if_needed(self) -> bool:
         """Return whether this client has credentials while the path is still open, and set `acl` accordingly.
 
         New nodes are created open too, until `run` protects the path.
@@ -73,7 +73,7 @@ class Protection:
             is_open = await self._session.is_open(self._path)
         except NoNodeError:
             return False
-        self.acl = OPEN_ACL_UNSAFE if is_open else self._hidden
+        self.acl = OPEN_ACL_UNSAFE if is_open else self._data_acl
         return is_open
 
     async def run(self) -> None:
@@ -81,10 +81,10 @@ class Protection:
         has_warned = False
         while True:
             try:
-                open_candidates = await self._open_candidates()
+                open_candidates = await self._list_open_candidates()
                 if not open_candidates:
-                    self.acl = self._hidden
-                    await self._protect(self._path, self._session.acl)
+                    self.acl = self._data_acl
+                    await self._protect_tree(self._path, self._session.acl)
                     log.info("Only clients with the credentials can change the data below %s in ZooKeeper", self._path)
                     return
                 if not has_warned:
@@ -99,10 +99,10 @@ class Protection:
                 log.warning("Cannot protect the data below %s in ZooKeeper yet: %r", self._path, error)
             await asyncio.sleep(RETRY_SECONDS)
 
-    async def _open_candidates(self) -> list[str]:
+    async def _list_open_candidates(self) -> list[str]:
         """Return the candidates whose nodes are open, which shows that they have no credentials."""
         open_names = []
-        for name in candidates(await self._session.children(self._election)):
+        for name in sort_candidates(await self._session.children(self._election)):
             try:
                 if await self._session.is_open(f"{self._election}/{name}"):
                     open_names.append(name)
@@ -110,7 +110,7 @@ class Protection:
                 continue  # the candidate has left since the children were listed
         return open_names
 
-    async def _protect(self, path: str, acl: list[ACL]) -> None:
+    async def _protect_tree(self, path: str, acl: list[ACL]) -> None:
         """Protect all nodes below `path`, and then set `acl` on `path` itself.
 
         The children are listed again until no new ones appear, to catch nodes that are created in the meantime.
@@ -119,9 +119,11 @@ class Protection:
         is_protected = False
         try:
             while (new_names := sorted(set(await self._session.children(path)) - done_names)) or not is_protected:
-                children = [(f"{path}/{name}", self._acl_below(path, name)) for name in new_names]
-                for start in range(0, len(children), AT_ONCE):
-                    await asyncio.gather(*(self._protect(*child) for child in children[start : start + AT_ONCE]))
+                children = [(f"{path}/{name}", self._choose_child_acl(path, name)) for name in new_names]
+                for start in range(0, len(children), CONCURRENT_CHANGES):
+                    await asyncio.gather(
+                        *(self._protect_tree(*child) for child in children[start : start + CONCURRENT_CHANGES])
+                    )
                 done_names.update(new_names)
 
                 if not is_protected:
@@ -132,6 +134,6 @@ class Protection:
         except NoAuthError:
             log.warning("Another ZooKeeper user created %s, and can still change it", path)
 
-    def _acl_below(self, path: str, name: str) -> list[ACL]:
+    def _choose_child_acl(self, path: str, name: str) -> list[ACL]:
         is_election = f"{path}/{name}/".startswith(f"{self._election}/")
-        return self._session.acl if is_election else self._hidden
+        return self._session.acl if is_election else self._data_acl

@@ -66,13 +66,13 @@ class MemoryStorage:
         return dict(self._values)
 
     async def apply(self, changes: Changes) -> None:
-        update(self._values, changes)
+        apply_changes(self._values, changes)
 
     async def close(self) -> None:
         pass
 
 
-def update(values: dict[str, bytes], changes: Changes) -> None:
+def apply_changes(values: dict[str, bytes], changes: Changes) -> None:
     """Apply changes to the values in memory."""
     for key, value in changes.items():
         if value is None:
@@ -152,20 +152,20 @@ class FileStorage:
 
         length = 0
         while (end := content.find(b"\n", length)) >= 0:
-            changes = _parse(content[length:end])
+            changes = _parse_line(content[length:end])
             if changes is None:
                 # A crash can only damage the last line.
                 if content.find(b"\n", end + 1) >= 0:
                     raise OSError(f"The registry {self._path} is damaged at byte {length}")
                 break
-            update(self._values, changes)
+            apply_changes(self._values, changes)
             length = end + 1
         return length
 
     def _append(self, changes: Changes) -> None:
         assert self._file is not None  # `take_over` has opened it
-        update(self._values, changes)
-        self._file.write(_line(changes))
+        apply_changes(self._values, changes)
+        self._file.write(_encode_line(changes))
         self._sync(self._file)
         if self._file.tell() > self._compact_above:
             self._compact()
@@ -177,7 +177,7 @@ class FileStorage:
         new_path = self._path.with_suffix(".new")
         new_file = new_path.open("wb")
         for key, value in self._values.items():
-            new_file.write(_line({key: value}))
+            new_file.write(_encode_line({key: value}))
         self._sync(new_file)
         new_path.rename(self._path)
         sync_folder(self._path.parent)
@@ -189,12 +189,12 @@ class FileStorage:
         os.fsync(file.fileno())
 
 
-def _line(changes: Changes) -> bytes:
+def _encode_line(changes: Changes) -> bytes:
     body = _encode(changes)
     return b"%08x %b\n" % (zlib.crc32(body), body)
 
 
-def _parse(line: bytes) -> Changes | None:
+def _parse_line(line: bytes) -> Changes | None:
     """Return the changes in a line, or None if its checksum is wrong."""
     checksum, _, body = line.partition(b" ")
     if checksum != b"%08x" % zlib.crc32(body):

@@ -62,7 +62,7 @@ class ZooKeeperStorage:
         self._protects_root = protects_root
         self._protecting: asyncio.Task[None] | None = None
         self._version = -1
-        self._present: set[str] = set()
+        self._existing_paths: set[str] = set()
         """The paths of the value nodes that exist. A write must know whether to create a node or to set it."""
 
     async def take_over(self) -> dict[str, bytes]:
@@ -70,7 +70,7 @@ class ZooKeeperStorage:
 
         If nodes need ACLs, they are added in the background.
         """
-        needs_protection = await self._protection.is_missing()
+        needs_protection = await self._protection.check_if_needed()
         if needs_protection or self._protects_root:
             self._protecting = keep_running(lambda: self._protect(needs_protection))
 
@@ -81,21 +81,21 @@ class ZooKeeperStorage:
         await self._commit([methodcaller("set_data", self._root, b"%d" % number, version=state.version)])
 
         await self._make_shards()
-        shards = await asyncio.gather(*map(self._nodes, range(SHARDS)))
+        shards = await asyncio.gather(*map(self._list_shard, range(SHARDS)))
         paths = [path for shard in shards for path in shard]
-        self._present = set(paths)
+        self._existing_paths = set(paths)
         keys = [unquote(path.rpartition("/")[2]) for path in paths]
-        return dict(zip(keys, await self._read(paths), strict=True))
+        return dict(zip(keys, await self._read_nodes(paths), strict=True))
 
     async def apply(self, changes: Changes) -> None:
         """Write changes in as many transactions as their size requires, and retry each after a lost connection."""
-        for part in _parts(changes):
+        for part in _split_changes(changes):
             losses = 0
             while True:
                 if losses:
-                    await self._look_again(part)
+                    await self._refresh_existing_paths(part)
                 try:
-                    await self._commit([self._guard, *self._operations(part)])
+                    await self._commit([self._add_version_check, *self._build_operations(part)])
                     break
                 except ConnectionLoss:
                     losses += 1
@@ -108,13 +108,13 @@ class ZooKeeperStorage:
                     await asyncio.sleep(RETRY_SECONDS)
 
             for key, value in part.items():
-                (self._present.discard if value is None else self._present.add)(self._node(key))
+                (self._existing_paths.discard if value is None else self._existing_paths.add)(self._get_node_path(key))
 
     async def close(self) -> None:
         if self._protecting:
             self._protecting.cancel()
 
-    async def _read(self, paths: list[str]) -> list[bytes]:
+    async def _read_nodes(self, paths: list[str]) -> list[bytes]:
         """Return the contents of nodes, in order. Uses `multiRead` for many nodes, if the server supports it."""
         # A server before 3.6 drops the connection on `multiRead`. For only a few nodes, that risk is not worth it.
         read = self._read_together if len(paths) > READS_AT_ONCE else self._read_singly
@@ -135,33 +135,33 @@ class ZooKeeperStorage:
     async def _read_singly(self, paths: list[str]) -> list[bytes]:
         return [content for content, _ in await asyncio.gather(*map(self._session.get, paths))]
 
-    def _guard(self, transaction: Any) -> None:
+    def _add_version_check(self, transaction: Any) -> None:
         """Make a transaction fail if another master has taken over the registry."""
         transaction.check(self._root, self._version)
 
-    def _operations(self, changes: Changes) -> Iterator[Operation]:
+    def _build_operations(self, changes: Changes) -> Iterator[Operation]:
         for key, value in changes.items():
-            path = self._node(key)
+            path = self._get_node_path(key)
             if value is None:
-                if path in self._present:
+                if path in self._existing_paths:
                     yield methodcaller("delete", path)
-            elif path in self._present:
+            elif path in self._existing_paths:
                 yield methodcaller("set_data", path, value)
             else:
                 yield methodcaller("create", path, value, acl=self._protection.acl)
 
-    async def _look_again(self, changes: Changes) -> None:
+    async def _refresh_existing_paths(self, changes: Changes) -> None:
         """Check again which of the changed keys have nodes. A transaction whose answer was lost may have been
         applied.
         """
-        for path in map(self._node, changes):
+        for path in map(self._get_node_path, changes):
             while True:
                 try:
                     stat = await self._session.exists(path)
                     break
                 except ConnectionLoss:
                     await asyncio.sleep(RETRY_SECONDS)
-            (self._present.discard if stat is None else self._present.add)(path)
+            (self._existing_paths.discard if stat is None else self._existing_paths.add)(path)
 
     async def _commit(self, operations: Iterable[Operation]) -> None:
         """Run operations as one transaction. The first must check the version of the node `registry`.
@@ -186,13 +186,13 @@ class ZooKeeperStorage:
         missing = [f"{self._root}/{_shard_name(shard)}" for shard in range(SHARDS) if _shard_name(shard) not in present]
         if missing:
             creations = [methodcaller("create", path, b"", acl=self._protection.acl) for path in missing]
-            await self._commit([self._guard, *creations])
+            await self._commit([self._add_version_check, *creations])
 
-    async def _nodes(self, shard: int) -> list[str]:
+    async def _list_shard(self, shard: int) -> list[str]:
         parent = f"{self._root}/{_shard_name(shard)}"
         return [f"{parent}/{name}" for name in await self._session.children(parent)]
 
-    def _node(self, key: str) -> str:
+    def _get_node_path(self, key: str) -> str:
         name = quote(key, safe="")
         return f"{self._root}/{_shard_name(zlib.crc32(key.encode()) % SHARDS)}/{name}"
 
@@ -201,7 +201,7 @@ def _shard_name(shard: int) -> str:
     return f"{shard:02x}"
 
 
-def _parts(changes: Changes) -> Iterator[Changes]:
+def _split_changes(changes: Changes) -> Iterator[Changes]:
     """Split the changes into parts that fit into one transaction each."""
     part: dict[str, bytes | None] = {}
     size = 0

@@ -26,7 +26,7 @@ from mesosctl.runtime.coordination.session import SessionKey, new_client
 log = logging.getLogger(__name__)
 
 MODULE = "mesosctl.runtime.coordination.release"
-PATIENCE_SECONDS = 10
+TIMEOUT_SECONDS = 10
 """How long the watchdog tries to reach ZooKeeper. systemd restarts the candidate only when the watchdog is done."""
 
 # The watchdog is a shell because that costs almost no memory or startup time while it waits. It ignores SIGTERM, which
@@ -53,7 +53,7 @@ class SessionReleaser:
         self._shell: subprocess.Popen[bytes] | None = None
         self._key: SessionKey | None = None
 
-    def entrust(self, key: SessionKey) -> None:
+    def register_session(self, key: SessionKey) -> None:
         """Tell the watchdog to close this session, instead of any earlier one, when this process exits.
 
         Starts the watchdog if it is not running. A failure is only logged.
@@ -86,7 +86,7 @@ def _start_shell() -> subprocess.Popen[bytes]:
 
 def _release(orphan: _Orphan) -> str:
     """Resume and close a session, and return a message about the outcome. Blocks while ZooKeeper is unreachable."""
-    client = new_client(orphan.url, PATIENCE_SECONDS, resume=orphan.key)
+    client = new_client(orphan.url, TIMEOUT_SECONDS, resume=orphan.key)
     client.start_async().wait()
     resumed = client.client_id
     client.stop()
@@ -94,7 +94,7 @@ def _release(orphan: _Orphan) -> str:
     return f"The ZooKeeper session {orphan.key.id:#x} of the exited process {outcome}"
 
 
-def _end(message: str, status: int) -> NoReturn:
+def _exit_with_message(message: str, status: int) -> NoReturn:
     """Print a message and exit at once, without waiting for kazoo's threads."""
     with suppress(OSError):  # the reader of the candidate's output may be gone
         os.write(sys.stderr.fileno(), f"{message}\n".encode())
@@ -104,13 +104,13 @@ def _end(message: str, status: int) -> NoReturn:
 def main() -> None:
     """Read a session from standard input and close it. The watchdog shell runs this when the candidate has exited."""
     failure = "Cannot close the ZooKeeper session of the exited process, so it must expire"
-    signal.signal(signal.SIGALRM, lambda *_: _end(f"{failure}: no answer in {PATIENCE_SECONDS} s", 1))
-    signal.alarm(PATIENCE_SECONDS)
+    signal.signal(signal.SIGALRM, lambda *_: _exit_with_message(f"{failure}: no answer in {TIMEOUT_SECONDS} s", 1))
+    signal.alarm(TIMEOUT_SECONDS)
     logging.disable()  # attempts to connect would only repeat what the candidate has logged
     try:
-        _end(_release(msgspec.json.decode(sys.stdin.buffer.read(), type=_Orphan)), 0)
+        _exit_with_message(_release(msgspec.json.decode(sys.stdin.buffer.read(), type=_Orphan)), 0)
     except ValueError as error:  # the files for TLS have changed
-        _end(f"{failure}: {error}", 1)
+        _exit_with_message(f"{failure}: {error}", 1)
 
 
 if __name__ == "__main__":

@@ -60,7 +60,7 @@ Several are needed because a server that is starting may accept a connection and
 REPEAT_SECONDS = 60.0
 
 
-class Seldom(logging.Filter):
+class RepeatFilter(logging.Filter):
     """A log filter that passes each distinct message only once a minute.
 
     kazoo logs every attempt to connect, several times a second. The filter runs in the kazoo threads of all sessions,
@@ -70,7 +70,7 @@ class Seldom(logging.Filter):
     def __init__(self, monotonic: Callable[[], float] = time.monotonic) -> None:
         super().__init__()
         self._monotonic = monotonic
-        self._told: dict[str, float] = {}
+        self._logged_at: dict[str, float] = {}
         self._lock = threading.Lock()
 
     def filter(self, record: logging.LogRecord) -> bool:
@@ -78,9 +78,9 @@ class Seldom(logging.Filter):
             return True
         now, text = self._monotonic(), record.getMessage()
         with self._lock:
-            self._told = {message: at for message, at in self._told.items() if now - at < REPEAT_SECONDS}
-            is_new = text not in self._told
-            self._told.setdefault(text, now)
+            self._logged_at = {message: at for message, at in self._logged_at.items() if now - at < REPEAT_SECONDS}
+            is_new = text not in self._logged_at
+            self._logged_at.setdefault(text, now)
         return is_new
 
 
@@ -94,7 +94,7 @@ def _has_no_password(record: logging.LogRecord) -> bool:
     return not has_secret_message and "session_passwd" not in str(record.msg)
 
 
-def _without_use_ssl(record: logging.LogRecord) -> bool:
+def _strip_use_ssl(record: logging.LogRecord) -> bool:
     """Log filter: remove `use_ssl: False` from kazoo's messages. It is misleading, because `_make_handler` adds TLS."""
     if "use_ssl" in str(record.msg):
         record.msg, record.args = record.getMessage().partition(", use_ssl")[0], ()
@@ -102,12 +102,12 @@ def _without_use_ssl(record: logging.LogRecord) -> bool:
 
 
 log = logging.getLogger(__name__)
-log.addFilter(_without_use_ssl)
+log.addFilter(_strip_use_ssl)
 log.addFilter(_has_no_password)
-log.addFilter(Seldom())
+log.addFilter(RepeatFilter())
 
 
-def _handler(seconds: float, context: ssl.SSLContext | None) -> Any:
+def _make_handler(seconds: float, context: ssl.SSLContext | None) -> Any:
     """Return a kazoo handler that connects with a timeout of `seconds` per server, and with TLS if `context` is given.
 
     By default, kazoo spends the whole session timeout on the first server. If that is unreachable, the session expires
@@ -158,8 +158,8 @@ def new_client(url: ZooKeeperUrl, timeout: float, resume: SessionKey | None = No
         hosts=",".join(attempts),
         timeout=timeout,
         client_id=(resume.id, resume.password) if resume else None,
-        handler=_handler(timeout / len(attempts), tls.zookeeper(os.environ)),
-        default_acl=_acl(url),
+        handler=_make_handler(timeout / len(attempts), tls.load_zookeeper_tls(os.environ)),
+        default_acl=_choose_default_acl(url),
         auth_data=[("digest", login) for login in url.logins],
         connection_retry=KazooRetry(**_RETRY_DELAYS),
         logger=log,
@@ -180,9 +180,9 @@ class ZooKeeperSession:
         """Includes the password."""
         self._changed = changed
         self._loop = asyncio.get_running_loop()
-        self.acl = _acl(url)
+        self.acl = _choose_default_acl(url)
         self._client = new_client(url, timeout)
-        self._client.add_listener(self._listen)
+        self._client.add_listener(self._on_state_change)
 
     def start(self) -> None:
         """Begin to connect."""
@@ -215,7 +215,7 @@ class ZooKeeperSession:
 
     async def children(self, path: str, *, watch: bool = False) -> list[str]:
         """Return the names of the children. Raises NoNodeError."""
-        names: list[str] = await self._wait(self._client.get_children_async(path, watch=self._watcher(watch)))
+        names: list[str] = await self._wait(self._client.get_children_async(path, watch=self._make_watcher(watch)))
         return names
 
     async def get(self, path: str) -> tuple[bytes, ZnodeStat]:
@@ -241,7 +241,7 @@ class ZooKeeperSession:
         await self._wait(self._client.set_async(path, value))
 
     async def exists(self, path: str, *, watch: bool = False) -> ZnodeStat | None:
-        return await self._wait(self._client.exists_async(path, watch=self._watcher(watch)))
+        return await self._wait(self._client.exists_async(path, watch=self._make_watcher(watch)))
 
     async def create(
         self,
@@ -296,13 +296,13 @@ class ZooKeeperSession:
         results: list[Any] = await self._wait(transaction.commit_async())
         return results
 
-    def _watcher(self, watch: bool) -> Callable[[object], None] | None:
-        return (lambda event: self._report()) if watch else None
+    def _make_watcher(self, watch: bool) -> Callable[[object], None] | None:
+        return (lambda event: self._notify_loop()) if watch else None
 
-    def _listen(self, state: str) -> None:
-        self._report()
+    def _on_state_change(self, state: str) -> None:
+        self._notify_loop()
 
-    def _report(self) -> None:
+    def _notify_loop(self) -> None:
         """Schedule the callback `changed` on the event loop. kazoo's threads call this."""
         if not self._loop.is_closed():
             self._loop.call_soon_threadsafe(self._changed)
@@ -327,7 +327,7 @@ class ZooKeeperSession:
         return await future
 
 
-def _acl(url: ZooKeeperUrl) -> list[ACL]:
+def _choose_default_acl(url: ZooKeeperUrl) -> list[ACL]:
     """Return the ACL for new nodes, as Mesos chooses it.
 
     With credentials, everybody may read the nodes but only their creator may change them. Without credentials,

@@ -21,7 +21,7 @@ from mesosctl.runtime.docker.cpu_weight import correct_weight
 from mesosctl.runtime.docker.create import ContainerPlace
 from mesosctl.runtime.docker.engine import Engine, EngineAway, EngineError
 from mesosctl.runtime.docker.first_process import FirstProcess
-from mesosctl.runtime.docker.shell_stop import freeze_shell, signal_number, stop_programs
+from mesosctl.runtime.docker.shell_stop import freeze_shell, parse_signal, stop_programs
 from mesosctl.runtime.process.task_process import SHELL, with_environment
 from mesosctl.runtime.protocol.basics import Label, Labels
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerStatus, NetworkInfo
@@ -33,9 +33,9 @@ _RETRY_SECONDS = 1.0
 _POLL_SECONDS = 0.1
 _ANSWER_SECONDS = 10.0
 """An engine that takes longer to pass on a signal, or to describe a container, counts as away."""
-_GLANCE_SECONDS = 1.0
+_SHORT_ANSWER_SECONDS = 1.0
 """The shorter timeout that replaces `_ANSWER_SECONDS` once the engine has failed to answer."""
-_RETURN_SECONDS = 30.0
+_ENGINE_WAIT_SECONDS = 30.0
 """How long a stop waits for the engine to come back. Without the engine, the last output and exit status are lost."""
 _LAST_OUTPUT_SECONDS = 1.0
 _KILLED = 137
@@ -61,7 +61,7 @@ class Ended(msgspec.Struct, frozen=True):
     reason: TaskStatus.Reason | None = None
 
 
-_UNSEEN = Ended(_KILLED << 8, "Container ended while Docker's engine was away; its exit status is unknown")
+_UNKNOWN_EXIT = Ended(_KILLED << 8, "Container ended while Docker's engine was away; its exit status is unknown")
 
 
 class DockerContainer:
@@ -96,7 +96,7 @@ class DockerContainer:
         output = asyncio.create_task(self._copy_output(attached, tty=tty))
         try:
             # Attach to the output before the start, so that none of it is lost.
-            await _first(attached.wait(), output)
+            await _wait_until_attached(attached.wait(), output)
             await self._engine.start(name)
 
             details = await self._inspect()
@@ -106,7 +106,7 @@ class DockerContainer:
 
             variables = details["Config"].get("Env") or ()
             details["Config"]["Env"] = [variable for variable in variables if variable.partition("=")[0] not in secrets]
-            report = _started(details)
+            report = _describe_start(details)
             networks = report.container_status.network_infos
             self.address = networks[0].ip_addresses[0].ip_address if networks else None
             started(report)
@@ -114,10 +114,10 @@ class DockerContainer:
             if self._place.has_cpu_weight:
                 with suppress(EngineError, OSError):  # it may have ended already
                     await correct_weight(self._engine, details, self._place.weighed_cpus)
-            code = await self._follow(output, tty=tty)
+            code = await self._wait_for_exit(output, tty=tty)
         finally:
             output.cancel()
-        return await self._end(code)
+        return await self._determine_outcome(code)
 
     async def stop(self, delivered: Callable[[], None]) -> None:
         """Ask the running container to stop, with SIGTERM or the stop signal of its image.
@@ -126,7 +126,7 @@ class DockerContainer:
         """
         assert self._process is not None
         self._signalled.set()
-        process, number = self._process, signal_number(self._stop_signal)
+        process, number = self._process, parse_signal(self._stop_signal)
         self._is_engine_bypassed = not await self._wait_for_engine()
 
         # A shell that runs the task's command would not pass the signal on, so its programs are signalled directly.
@@ -134,15 +134,15 @@ class DockerContainer:
             delivered()
             await stop_programs(process.pid, number)
             self._programs_stopped = not self._killed
-            await self._send("SIGKILL")
+            await self._send_signal("SIGKILL")
         else:
-            await self._send(self._stop_signal)
+            await self._send_signal(self._stop_signal)
             delivered()
 
     async def kill(self) -> None:
         self._signalled.set()
         self._killed = True
-        await self._send("SIGKILL")
+        await self._send_signal("SIGKILL")
 
     async def _wait_for_engine(self) -> bool:
         """Wait a limited time for the engine to answer, and return whether it did.
@@ -150,7 +150,7 @@ class DockerContainer:
         The wait is limited because a host that is shutting down will not start the engine again.
         """
         with suppress(TimeoutError):
-            async with asyncio.timeout(_RETURN_SECONDS):
+            async with asyncio.timeout(_ENGINE_WAIT_SECONDS):
                 while not await self._engine_answers(_ANSWER_SECONDS):
                     await asyncio.sleep(_RETRY_SECONDS)
                 return True
@@ -164,12 +164,12 @@ class DockerContainer:
             return False
         return True
 
-    async def _send(self, signal: str) -> None:
+    async def _send_signal(self, signal: str) -> None:
         """Send a signal to the container through the engine or, if that is away, from the host. Retries until one
         works.
         """
         while True:
-            if self._is_engine_bypassed and self._process and self._process.signal(signal_number(signal)):
+            if self._is_engine_bypassed and self._process and self._process.signal(parse_signal(signal)):
                 return
             try:
                 async with asyncio.timeout(_ANSWER_SECONDS):
@@ -195,12 +195,12 @@ class DockerContainer:
             return await self._engine.run(self._place.name, arguments, variables, running)
         except EngineError as error:
             running.clear()
-            await self._hold_back_if_ended()
+            await self._block_if_exited()
             if isinstance(error, EngineAway):
                 raise
             raise OSError(str(error)) from None
 
-    async def _hold_back_if_ended(self) -> None:
+    async def _block_if_exited(self) -> None:
         """Block forever if the container has exited, so that no check result is reported ahead of its exit.
 
         If it has exited while the engine is away, nobody will report the exit. OSError is raised then, so that the
@@ -218,12 +218,12 @@ class DockerContainer:
     def _has_ended(self) -> bool:
         return self._process is not None and self._process.has_ended
 
-    async def _end(self, code: int | None) -> Ended:
+    async def _determine_outcome(self, code: int | None) -> Ended:
         """Return how the container ended. `code` is its exit code, or None if the engine could not report one."""
         if self._programs_stopped:
             return Ended(0, "Container exited after the stop signal")
         if code is None:
-            return _UNSEEN
+            return _UNKNOWN_EXIT
 
         try:
             # The engine may learn only a moment later that an unexpected SIGKILL was due to a lack of memory.
@@ -235,7 +235,7 @@ class DockerContainer:
                 await asyncio.sleep(_MEMORY_SECONDS)
         except EngineAway:  # without live-restore, the engine stops its containers and then exits
             return Ended(code << 8, f"Container exited with status {code} when Docker's engine stopped")
-        return _ended(details)
+        return _describe_exit(details)
 
     async def _inspect(self) -> Json:
         details = await self._engine.inspect(self._place.name)
@@ -243,11 +243,11 @@ class DockerContainer:
             raise EngineError(f"The container {self._place.name} is gone")
         return details
 
-    async def _follow(self, output: asyncio.Task[None], *, tty: bool) -> int | None:
+    async def _wait_for_exit(self, output: asyncio.Task[None], *, tty: bool) -> int | None:
         """Wait until the container exits, and return its exit code, or None if it was stopped while the engine was
         away.
         """
-        reported = asyncio.create_task(self._wait(output, tty=tty))
+        reported = asyncio.create_task(self._wait_through_engine(output, tty=tty))
         unreported = asyncio.create_task(self._wait_without_engine())
         try:
             await asyncio.wait({reported, unreported}, return_when=asyncio.FIRST_COMPLETED)
@@ -256,7 +256,7 @@ class DockerContainer:
             reported.cancel()
             unreported.cancel()
 
-    async def _wait(self, output: asyncio.Task[None], *, tty: bool) -> int:
+    async def _wait_through_engine(self, output: asyncio.Task[None], *, tty: bool) -> int:
         """Wait until the engine reports the exit code and the output has been copied, and return the code.
 
         This outlasts any number of restarts of the engine. Raises EngineError if the container is gone.
@@ -265,7 +265,7 @@ class DockerContainer:
         try:
             while True:
                 with suppress(EngineAway):
-                    code = await self._exit_code()
+                    code = await self._request_exit_code()
                     break
                 was_away = True
 
@@ -281,7 +281,7 @@ class DockerContainer:
         finally:
             output.cancel()
 
-    async def _exit_code(self) -> int:
+    async def _request_exit_code(self) -> int:
         """Ask the engine to wait for the container's exit, and return the exit code.
 
         Raises EngineAway if the engine stops waiting while the container is still running.
@@ -304,7 +304,7 @@ class DockerContainer:
         await self._signalled.wait()
         while not self._has_ended():
             await asyncio.sleep(_POLL_SECONDS)
-        while await self._engine_answers(_GLANCE_SECONDS if self._is_engine_bypassed else _ANSWER_SECONDS):
+        while await self._engine_answers(_SHORT_ANSWER_SECONDS if self._is_engine_bypassed else _ANSWER_SECONDS):
             await asyncio.sleep(_RETRY_SECONDS)
 
     async def _resume_output(self, *, tty: bool) -> None:
@@ -322,7 +322,7 @@ class DockerContainer:
                     written += os.write(stream, chunk[written:])
 
 
-async def _first(ready: Coroutine[Any, Any, bool], output: asyncio.Task[None]) -> None:
+async def _wait_until_attached(ready: Coroutine[Any, Any, bool], output: asyncio.Task[None]) -> None:
     """Wait for `ready`. If the task `output` finishes first, raise its error, or else EngineError."""
     waiting = asyncio.create_task(ready)
     await asyncio.wait({waiting, output}, return_when=asyncio.FIRST_COMPLETED)
@@ -332,7 +332,7 @@ async def _first(ready: Coroutine[Any, Any, bool], output: asyncio.Task[None]) -
         raise EngineError("The container's output stream closed before it started")
 
 
-def _started(details: Json) -> Started:
+def _describe_start(details: Json) -> Started:
     """Build the report about a running container, with its IP addresses, from the engine's inspection of it."""
     settings = details["NetworkSettings"]
     networks = {} if details["HostConfig"]["NetworkMode"] == "host" else settings.get("Networks") or {}
@@ -354,7 +354,7 @@ def _started(details: Json) -> Started:
     )
 
 
-def _ended(details: Json) -> Ended:
+def _describe_exit(details: Json) -> Ended:
     """Build the report about an exited container from the engine's inspection of it."""
     state = details["State"]
     code = int(state["ExitCode"])

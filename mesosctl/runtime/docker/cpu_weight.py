@@ -17,17 +17,17 @@ from collections.abc import Callable
 from typing import Any
 
 from mesosctl.runtime.docker.engine import Engine
-from mesosctl.runtime.process.control_groups import MAX_WEIGHT, container_group, cpu_weight
+from mesosctl.runtime.process.control_groups import MAX_WEIGHT, cpu_weight, find_container_group
 
 _SHARES = range(2, 2**18 + 1)
 
 
 def shares_for_line(cpus: float) -> int:
-    return _shares(cpus, _on_line)
+    return _find_shares(cpus, _convert_linearly)
 
 
 def shares_for_curve(cpus: float) -> int:
-    return _shares(cpus, _on_curve)
+    return _find_shares(cpus, _convert_by_curve)
 
 
 async def correct_weight(engine: Engine, details: dict[str, Any], cpus: float) -> None:
@@ -38,21 +38,21 @@ async def correct_weight(engine: Engine, details: dict[str, Any], cpus: float) -
     """
     if details["HostConfig"].get("CpuShares") != shares_for_line(cpus):
         return
-    group = container_group(details["State"]["Pid"], details["Id"], "cpu")
+    group = find_container_group(details["State"]["Pid"], details["Id"], "cpu")
     if int(group.joinpath("cpu.weight").read_text()) != cpu_weight(cpus):
         await engine.update(details["Id"], {"CpuShares": shares_for_curve(cpus)})
 
 
-def _shares(cpus: float, convert: Callable[[int], int]) -> int:
+def _find_shares(cpus: float, convert: Callable[[int], int]) -> int:
     """Return the smallest number of shares that `convert` turns into the weight for `cpus`."""
     return _SHARES[min(bisect_left(_SHARES, cpu_weight(cpus), key=convert), len(_SHARES) - 1)]
 
 
-def _on_line(shares: int) -> int:
+def _convert_linearly(shares: int) -> int:
     return 1 + (shares - _SHARES[0]) * (MAX_WEIGHT - 1) // (_SHARES[-1] - _SHARES[0])
 
 
-def _on_curve(shares: int) -> int:
+def _convert_by_curve(shares: int) -> int:
     """Convert shares to a weight as recent OCI runtimes do.
 
     On logarithmic scales, the curve is the parabola that maps the minimum, default and maximum shares to the minimum,

@@ -20,7 +20,7 @@ import msgspec
 
 from mesosctl.runtime.container_info import BRIDGE_NETWORK, docker_image
 from mesosctl.runtime.docker.cpu_weight import shares_for_line
-from mesosctl.runtime.docker.parameters import apply, publish
+from mesosctl.runtime.docker.parameters import apply_parameters, publish
 from mesosctl.runtime.names.published import RESOLV_CONF, ContainerResolver
 from mesosctl.runtime.process.task_process import with_environment
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
@@ -108,7 +108,7 @@ class RequestError(ValueError):
     """The requested container is not possible. The message says why."""
 
 
-def docker_info(container: ContainerInfo) -> ContainerInfo.DockerInfo:
+def get_docker_info(container: ContainerInfo) -> ContainerInfo.DockerInfo:
     """Return a container's DockerInfo. For type MESOS with a Docker image, build an equivalent one.
 
     Raises RequestError.
@@ -153,10 +153,10 @@ def create_request(
     for memory in MB, each of which may be infinite. `environment` has variables in addition to the command's. Raises
     RequestError and ParameterError.
     """
-    docker = docker_info(container)
+    docker = get_docker_info(container)
     variables = with_environment(place.variables | (environment or {}), command.environment)
     variables |= {"MESOS_SANDBOX": place.mapped_sandbox, "MESOS_CONTAINER_NAME": place.name}
-    volumes = [_bind(volume, place) for volume in container.volumes]
+    volumes = [_format_volume(volume, place) for volume in container.volumes]
 
     body: Json = {
         "Image": docker.image,
@@ -171,7 +171,7 @@ def create_request(
                 *(bind for bind in volumes if ":" in bind),
             ],
             "RestartPolicy": {"Name": "no"},
-            **limits_of(place, *limits),
+            **build_limits(place, *limits),
         },
     }
 
@@ -179,21 +179,21 @@ def create_request(
         body["HostConfig"]["CgroupParent"] = place.shared_group.parent
     if place.process_limit:
         body["HostConfig"]["PidsLimit"] = place.process_limit
-    if drivers := _volume_drivers(container):
+    if drivers := _find_volume_driver(container):
         body["HostConfig"]["VolumeDriver"] = drivers
-    if user := place.user or (command.user and _user(command.user)):
+    if user := place.user or (command.user and _resolve_user(command.user)):
         body["User"] = user
     if place.working_directory:
         body["WorkingDir"] = place.working_directory
 
-    _command(body, command, replaces_entrypoint=container.type is ContainerInfo.Type.MESOS)
-    _network(body, container, docker, resources)
-    _process_settings(body, container)
+    _apply_command(body, command, replaces_entrypoint=container.type is ContainerInfo.Type.MESOS)
+    _apply_network(body, container, docker, resources)
+    _apply_process_settings(body, container)
 
     # The task's own `docker run` parameters come after the agent's settings, so that they take precedence.
-    apply(body, docker.parameters)
+    apply_parameters(body, docker.parameters)
     if place.resolver:
-        _names(body["HostConfig"], place.resolver)
+        _apply_dns(body["HostConfig"], place.resolver)
 
     logging = body["HostConfig"].get("LogConfig", {})
     if place.log_options and logging.get("Type", place.log_driver) == _UNBOUNDED_DRIVER:
@@ -202,7 +202,7 @@ def create_request(
     return body
 
 
-def _names(host_config: Json, resolver: ContainerResolver) -> None:
+def _apply_dns(host_config: Json, resolver: ContainerResolver) -> None:
     """Make a container use mesosctl's DNS service, unless the task configures DNS itself.
 
     Where possible, the service's resolv.conf is mounted, because that file follows changes of the host's. In a
@@ -225,7 +225,7 @@ def _names(host_config: Json, resolver: ContainerResolver) -> None:
         host_config["Dns"] = list(resolver.servers)
 
 
-def _user(name: str) -> str:
+def _resolve_user(name: str) -> str:
     """Return a user's `uid:gid` on the host, which owns the sandbox.
 
     A name that the host does not know is returned unchanged, to be looked up in the image.
@@ -237,7 +237,7 @@ def _user(name: str) -> str:
     return f"{account.pw_uid}:{account.pw_gid}"
 
 
-def _command(body: Json, command: CommandInfo, *, replaces_entrypoint: bool) -> None:
+def _apply_command(body: Json, command: CommandInfo, *, replaces_entrypoint: bool) -> None:
     """Set `Entrypoint` and `Cmd` in the body.
 
     A shell command replaces the image's entrypoint. Otherwise the program and its arguments are passed to the
@@ -260,7 +260,7 @@ def _command(body: Json, command: CommandInfo, *, replaces_entrypoint: bool) -> 
         body["Cmd"] = arguments
 
 
-def _process_settings(body: Json, container: ContainerInfo) -> None:
+def _apply_process_settings(body: Json, container: ContainerInfo) -> None:
     """Apply the terminal, the resource limits and the size of /dev/shm."""
     host_config = body["HostConfig"]
     if container.tty_info:
@@ -275,7 +275,7 @@ def _process_settings(body: Json, container: ContainerInfo) -> None:
         host_config["ShmSize"] = container.linux_info.shm_size * _MB
 
 
-def limits_of(place: ContainerPlace, cpus_limit: float | None = None, mem_limit: float | None = None) -> Json:
+def build_limits(place: ContainerPlace, cpus_limit: float | None = None, mem_limit: float | None = None) -> Json:
     """Return the fields of `HostConfig` that set the container's CPU shares, CPU quota and memory limits."""
     limits: Json = {}
     cpus = place.weighed_cpus if place.shared_group else place.cpus
@@ -299,7 +299,7 @@ def limits_of(place: ContainerPlace, cpus_limit: float | None = None, mem_limit:
     return limits
 
 
-def _bind(volume: Volume, place: ContainerPlace) -> str:
+def _format_volume(volume: Volume, place: ContainerPlace) -> str:
     """Return a volume in the syntax of `docker run --volume`. For an anonymous volume, that is just the target path."""
     target = posixpath.join(place.mapped_sandbox, volume.container_path)
     source, options = volume.host_path, _mode(volume)
@@ -323,24 +323,24 @@ def _bind(volume: Volume, place: ContainerPlace) -> str:
 
     if source is None:
         return target
-    return _path_bind(source, target, options, place)
+    return _format_path_bind(source, target, options, place)
 
 
-def _path_bind(source: str, target: str, options: str, place: ContainerPlace) -> str:
+def _format_path_bind(source: str, target: str, options: str, place: ContainerPlace) -> str:
     """Return `source:target:options` for a bind mount. `source` is absolute on the host, or relative to the sandbox."""
     if ":" in source or ":" in target:
         raise RequestError(f"The path '{source if ':' in source else target}' of a volume has a colon")
     if posixpath.isabs(source):
         return f"{source}:{target}:{options}"
 
-    root, path, mode = _holder(source, place)
+    root, path, mode = _locate_on_host(source, place)
     _refuse_link_out(root, path)
     if mode == "ro":
         options = options.replace("rw", "ro", 1)
     return f"{posixpath.join(root, path) if path else root}:{target}:{options}"
 
 
-def _holder(path: str, place: ContainerPlace) -> tuple[str, str, str]:
+def _locate_on_host(path: str, place: ContainerPlace) -> tuple[str, str, str]:
     """Find where a path in the container's sandbox is stored on the host.
 
     Return the host directory (a persistent volume or the sandbox), the path within it, and its mode, "ro" or "rw".
@@ -371,7 +371,7 @@ def _mode(volume: Volume) -> str:
     return "ro" if volume.mode is Volume.Mode.RO else "rw"
 
 
-def _volume_drivers(container: ContainerInfo) -> str | None:
+def _find_volume_driver(container: ContainerInfo) -> str | None:
     """Return the volume driver that a container asks for, if any. Raises RequestError if it asks for several."""
     names = {container.docker.volume_driver} if container.docker and container.docker.volume_driver else set()
     for volume in container.volumes:
@@ -382,7 +382,7 @@ def _volume_drivers(container: ContainerInfo) -> str | None:
     return names.pop() if names else None
 
 
-def _network(
+def _apply_network(
     body: Json, container: ContainerInfo, docker: ContainerInfo.DockerInfo, resources: Iterable[Resource]
 ) -> None:
     """Set the network mode, host name and published ports in the body. Raises RequestError if they conflict.

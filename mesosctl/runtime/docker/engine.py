@@ -27,7 +27,7 @@ Json = dict[str, Any]
 STDOUT, STDERR = 1, 2
 NEWEST = 1, 51
 """The newest version of the API that this client knows (Docker 28.3)."""
-_MAC_OF_NETWORKS = 1, 44
+_MAC_PER_NETWORK_SINCE = 1, 44
 """From this API version on, a container's MAC address is set per network."""
 _BAD_REQUEST, _NOT_FOUND, _CONFLICT = 400, 404, 409
 _FRAME_HEAD = 8
@@ -62,7 +62,7 @@ class Engine:
         self._session = aiohttp.ClientSession(connector=connector, timeout=aiohttp.ClientTimeout(total=None))
         self._version: tuple[int, int] | None = None
         """The negotiated API version. None before the first call."""
-        self._limits_files = False
+        self._lowers_file_limit = False
         """Whether this engine gives containers a low limit of open files (see `open_files`)."""
 
     async def close(self) -> None:
@@ -73,7 +73,7 @@ class Engine:
         async with self._send("GET", "/_ping") as answer:
             api_version = re.fullmatch(r"(\d+)\.(\d+)", answer.headers.get("Api-Version", ""))
         self._version = min(NEWEST, (int(api_version[1]), int(api_version[2]))) if api_version else NEWEST
-        self._limits_files = (
+        self._lowers_file_limit = (
             api_version is not None and (int(api_version[1]), int(api_version[2])) >= open_files.LOWERED_SINCE
         )
 
@@ -85,34 +85,34 @@ class Engine:
     # Images
 
     async def has_image(self, image: str) -> bool:
-        return await self.image(image) is not None
+        return await self.inspect_image(image) is not None
 
-    async def image(self, image: str) -> ImageSummary | None:
+    async def inspect_image(self, image: str) -> ImageSummary | None:
         """Return an image, by name or id, or None if it does not exist."""
-        details = await self._maybe("GET", f"/images/{quote(image)}/json")
+        details = await self._call_or_none("GET", f"/images/{quote(image)}/json")
         with self._decoding():
             return None if details is None else decode(details, ImageSummary)
 
-    async def images(self) -> list[ImageSummary]:
+    async def list_images(self) -> list[ImageSummary]:
         """Return all images, including those without a name."""
         with self._decoding():
             return decode_each(await self._call("GET", "/images/json", {"all": "1"}), ImageSummary)
 
-    async def images_in_use(self) -> set[str]:
+    async def list_images_in_use(self) -> set[str]:
         """Return the ids of the images of all containers, running or not."""
-        return {container.image_id for container in await self._containers()}
+        return {container.image_id for container in await self._list_containers()}
 
     async def remove_image(self, reference: str) -> None:
         """Remove an image's name, and the image too if that was its last name.
 
         The removal is never forced. Nothing happens if the name does not exist.
         """
-        with _allowing(_NOT_FOUND):
+        with _ignoring_statuses(_NOT_FOUND):
             await self._call("DELETE", f"/images/{quote(reference)}", {"noprune": "1"})
 
-    async def working_directory(self, image: str) -> str | None:
+    async def get_working_directory(self, image: str) -> str | None:
         """Return the working directory that an image sets, if any."""
-        details = await self._maybe("GET", f"/images/{quote(image)}/json")
+        details = await self._call_or_none("GET", f"/images/{quote(image)}/json")
         return ((details or {}).get("Config") or {}).get("WorkingDir") or None
 
     async def pull(self, image: str, login: Mapping[str, str] | None) -> None:
@@ -134,16 +134,16 @@ class Engine:
         """Create a container. The request `body` is adapted to the engine's version."""
         if self._version is None:
             await self.ping()
-        if "MacAddress" in body and self._version and self._version >= _MAC_OF_NETWORKS:
+        if "MacAddress" in body and self._version and self._version >= _MAC_PER_NETWORK_SINCE:
             body = _with_mac_of_network(body)
-        if self._limits_files:
+        if self._lowers_file_limit:
             body = open_files.with_own_limit(body)
         await self._call("POST", "/containers/create", {"name": name}, body)
 
-    async def archive(self, name: str, path: str, max_bytes: int) -> bytes:
+    async def read_archive(self, name: str, path: str, max_bytes: int) -> bytes:
         """Return a container's file as a tar archive, cut off after `max_bytes`. Empty if there is no such file."""
         content = b""
-        with _allowing(_NOT_FOUND):
+        with _ignoring_statuses(_NOT_FOUND):
             async with self._request("GET", f"/containers/{name}/archive", {"path": path}, None) as answer:
                 while len(content) < max_bytes and (chunk := await answer.content.read(max_bytes - len(content))):
                     content += chunk
@@ -154,7 +154,7 @@ class Engine:
 
     async def inspect(self, name: str) -> Json | None:
         """Return everything about a container, or None if it does not exist."""
-        details: Json | None = await self._maybe("GET", f"/containers/{name}/json")
+        details: Json | None = await self._call_or_none("GET", f"/containers/{name}/json")
         return details
 
     async def wait(self, name: str) -> int:
@@ -166,12 +166,12 @@ class Engine:
 
     async def kill(self, name: str, signal: str) -> None:
         """Send a signal. Does nothing if the container is not running."""
-        with _allowing(_NOT_FOUND, _CONFLICT):
+        with _ignoring_statuses(_NOT_FOUND, _CONFLICT):
             await self._call("POST", f"/containers/{name}/kill", {"signal": signal})
 
     async def remove(self, name: str) -> None:
         """Remove a container with its anonymous volumes, running or not. Does nothing if it does not exist."""
-        with _allowing(_NOT_FOUND, _CONFLICT):
+        with _ignoring_statuses(_NOT_FOUND, _CONFLICT):
             await self._call("DELETE", f"/containers/{name}", {"force": "1", "v": "1"})
 
     async def update(self, name: str, resources: Json) -> None:
@@ -187,21 +187,21 @@ class Engine:
             factor = memory_and_swap / memory if memory and memory_and_swap else _SWAP_FACTOR
             resources = {**resources, "MemorySwap": int(resources["Memory"] * factor)}
 
-        with _allowing(_NOT_FOUND):
+        with _ignoring_statuses(_NOT_FOUND):
             await self._call("POST", f"/containers/{name}/update", body=resources)
 
-    async def labelled(self, label: str) -> list[ContainerSummary]:
+    async def list_containers_with_label(self, label: str) -> list[ContainerSummary]:
         """Return all containers with a label `name=value`, running or not."""
-        return await self._containers(filters=json.dumps({"label": [label]}))
+        return await self._list_containers(filters=json.dumps({"label": [label]}))
 
-    async def _containers(self, **query: str) -> list[ContainerSummary]:
+    async def _list_containers(self, **query: str) -> list[ContainerSummary]:
         with self._decoding():
             return decode_each(await self._call("GET", "/containers/json", {"all": "1", **query}), ContainerSummary)
 
     async def stats(self, name: str) -> Json | None:
         """Return one sample of a container's usage, or None if it does not exist."""
         query = {"stream": "false", "one-shot": "true"}
-        statistics: Json | None = await self._maybe("GET", f"/containers/{name}/stats", query)
+        statistics: Json | None = await self._call_or_none("GET", f"/containers/{name}/stats", query)
         return statistics
 
     async def output(self, name: str, *, tty: bool, ready: Callable[[], None]) -> AsyncIterator[tuple[int, bytes]]:
@@ -216,7 +216,7 @@ class Engine:
                 async for chunk in answer.content.iter_any():
                     yield STDOUT, chunk
                 return
-            async for frame in frames(answer.content):
+            async for frame in read_frames(answer.content):
                 yield frame
 
     async def run(
@@ -273,7 +273,7 @@ class Engine:
                 writer.write(request.encode())
                 status = int((await reader.readuntil(b"\r\n\r\n")).split()[1])
                 if status >= _BAD_REQUEST:
-                    raise EngineError(_message(await reader.readline()), status)
+                    raise EngineError(_parse_error_message(await reader.readline()), status)
                 close_on_failure.pop_all()
         except (OSError, EOFError, ValueError) as error:
             raise EngineError(f"Docker engine at {self._socket}: {error or type(error).__name__}") from None
@@ -284,7 +284,7 @@ class Engine:
 
     async def inspect_exec(self, id: str) -> Json | None:
         """Return the state of a command, or None if its container is gone."""
-        state: Json | None = await self._maybe("GET", f"/exec/{id}/json")
+        state: Json | None = await self._call_or_none("GET", f"/exec/{id}/json")
         return state
 
     # Requests
@@ -297,7 +297,7 @@ class Engine:
         except msgspec.ValidationError as error:
             raise EngineError(f"Docker engine at {self._socket}: unexpected answer: {error}") from None
 
-    async def _maybe(self, method: str, path: str, query: Mapping[str, str] | None = None) -> Any:
+    async def _call_or_none(self, method: str, path: str, query: Mapping[str, str] | None = None) -> Any:
         """Like `_call`, but return None if the engine answers 404."""
         try:
             return await self._call(method, path, query)
@@ -367,7 +367,7 @@ class Engine:
                 method, f"http://docker{path}", params=query, json=body, headers=headers
             ) as answer:
                 if answer.status >= 400:
-                    raise EngineError(_message(await answer.read()), answer.status)
+                    raise EngineError(_parse_error_message(await answer.read()), answer.status)
                 yield answer
         except (aiohttp.ClientError, OSError, ValueError) as error:
             raise EngineAway(f"Docker engine at {self._socket}: {error or type(error).__name__}") from None
@@ -383,7 +383,7 @@ def _with_mac_of_network(body: Json) -> Json:
     return {**rest, "NetworkingConfig": {**networking, "EndpointsConfig": endpoints}}
 
 
-def _message(content: bytes) -> str:
+def _parse_error_message(content: bytes) -> str:
     try:
         return str(json.loads(content)["message"])
     except (ValueError, KeyError, TypeError):
@@ -391,7 +391,7 @@ def _message(content: bytes) -> str:
 
 
 @contextlib.contextmanager
-def _allowing(*statuses: int) -> Any:
+def _ignoring_statuses(*statuses: int) -> Any:
     """Suppress an EngineError that has one of these HTTP statuses."""
     try:
         yield
@@ -400,7 +400,7 @@ def _allowing(*statuses: int) -> Any:
             raise
 
 
-async def frames(content: aiohttp.StreamReader | asyncio.StreamReader) -> AsyncIterator[tuple[int, bytes]]:
+async def read_frames(content: aiohttp.StreamReader | asyncio.StreamReader) -> AsyncIterator[tuple[int, bytes]]:
     """Split Docker's multiplexed output stream, and yield (STDOUT or STDERR, data) for each frame.
 
     A frame has one byte for the stream, three zero bytes, four bytes for the size, and then the data.

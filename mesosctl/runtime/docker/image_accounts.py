@@ -11,11 +11,11 @@ from mesosctl.runtime.docker.create import LABEL_AGENT, ContainerPlace
 from mesosctl.runtime.docker.engine import Engine
 from mesosctl.runtime.process.user import ROOT, Ids
 
-_LARGEST_BYTES = 2**18
-_LARGEST_ID = 2**31 - 1
-_MOST_ACCOUNTS = 100
+_MAX_FILE_BYTES = 2**18
+_MAX_ID = 2**31 - 1
+_MAX_SERVICE_UIDS = 100
 """The uids go into a file's access control list, which must fit into one disk block."""
-_FIRST_OF_TASKS = 60_000
+_FIRST_RESERVED_UID = 60_000
 """From here on, uids belong to `nobody` and to the accounts that mesosctl uses for the tasks of app groups."""
 
 
@@ -34,17 +34,19 @@ class ImageAccounts(NamedTuple):
         """
         name, _, group = (user or self.default_user or "0").partition(":")
         ids = self.users.get(name)
-        if (uid := _number(name)) is not None:
+        if (uid := _parse_id(name)) is not None:
             ids = next((known for known in self.users.values() if known.uid == uid), Ids(uid, ROOT.gid))
 
         if ids is None or not group:
             return ids
-        gid = _number(group) if group.isdecimal() else self.groups.get(group)
+        gid = _parse_id(group) if group.isdecimal() else self.groups.get(group)
         return None if gid is None else Ids(ids.uid, gid)
 
     def service_uids(self) -> list[int]:
         """Return the uids of the image's accounts to which a program that starts as root might switch."""
-        return sorted({ids.uid for ids in self.users.values() if 0 < ids.uid < _FIRST_OF_TASKS})[-_MOST_ACCOUNTS:]
+        return sorted({ids.uid for ids in self.users.values() if 0 < ids.uid < _FIRST_RESERVED_UID})[
+            -_MAX_SERVICE_UIDS:
+        ]
 
 
 async def read_accounts(engine: Engine, image: str, place: ContainerPlace) -> ImageAccounts:
@@ -57,8 +59,8 @@ async def read_accounts(engine: Engine, image: str, place: ContainerPlace) -> Im
     await engine.create(place.name, body)
     try:
         container = await engine.inspect(place.name)
-        passwd = await engine.archive(place.name, "/etc/passwd", _LARGEST_BYTES)
-        group = await engine.archive(place.name, "/etc/group", _LARGEST_BYTES)
+        passwd = await engine.read_archive(place.name, "/etc/passwd", _MAX_FILE_BYTES)
+        group = await engine.read_archive(place.name, "/etc/group", _MAX_FILE_BYTES)
     finally:
         await engine.remove(place.name)
     default_user = container["Config"].get("User") if container else None
@@ -68,31 +70,31 @@ async def read_accounts(engine: Engine, image: str, place: ContainerPlace) -> Im
 def parse_accounts(default_user: str, passwd: bytes, group: bytes) -> ImageAccounts:
     """Parse /etc/passwd and /etc/group, each given as a tar archive. The first line for a name counts."""
     accounts = ImageAccounts(default_user, users={}, groups={})
-    for name, uid, gid in _entries(passwd):
+    for name, uid, gid in _read_entries(passwd):
         if uid is not None and gid is not None:
             accounts.users.setdefault(name, Ids(uid, gid))
-    for name, gid, _ in _entries(group):
+    for name, gid, _ in _read_entries(group):
         if gid is not None:
             accounts.groups.setdefault(name, gid)
     return accounts
 
 
-def _entries(archive: bytes) -> Iterator[tuple[str, int | None, int | None]]:
+def _read_entries(archive: bytes) -> Iterator[tuple[str, int | None, int | None]]:
     """Yield the name, and the third and fourth fields as numbers, of each line of the file in a tar archive."""
     try:
         with tarfile.TarFile(fileobj=io.BytesIO(archive)) as tar:
             member = tar.next()
             file = tar.extractfile(member) if member and member.isfile() else None
-            content = file.read(_LARGEST_BYTES) if file else b""
+            content = file.read(_MAX_FILE_BYTES) if file else b""
     except tarfile.TarError:
         return
 
     for line in content.decode(errors="replace").splitlines():
         fields = line.split(":")
         if len(fields) >= 4:
-            yield fields[0], _number(fields[2]), _number(fields[3])
+            yield fields[0], _parse_id(fields[2]), _parse_id(fields[3])
 
 
-def _number(text: str) -> int | None:
-    is_number = text.isascii() and text.isdecimal() and len(text) <= len(str(_LARGEST_ID))
-    return int(text) if is_number and int(text) <= _LARGEST_ID else None
+def _parse_id(text: str) -> int | None:
+    is_number = text.isascii() and text.isdecimal() and len(text) <= len(str(_MAX_ID))
+    return int(text) if is_number and int(text) <= _MAX_ID else None

@@ -21,7 +21,7 @@ Reader = Callable[[str], Any]
 """Converts an option's text into the value that the engine expects. Raises ValueError."""
 
 _REFUSED = {"cidfile", "d", "detach", "name", "restart", "rm", "sig-proxy"}
-_SHORT = {
+_ALIASES = {
     "e": "env",
     "l": "label",
     "v": "volume",
@@ -45,7 +45,7 @@ class ParameterError(ValueError):
     """A parameter cannot be passed to the engine. The message says why."""
 
 
-def size(text: str) -> int:
+def parse_size(text: str) -> int:
     """Parse "512m", "2g" and so on as the docker client does, into bytes."""
     match = _SIZE.fullmatch(text.strip())
     if not match:
@@ -53,7 +53,7 @@ def size(text: str) -> int:
     return int(float(match[1]) * _UNITS[match[2].lower()])
 
 
-def switch(text: str) -> bool:
+def parse_boolean(text: str) -> bool:
     if text.lower() in ("", "1", "t", "true"):
         return True
     if text.lower() in ("0", "f", "false"):
@@ -61,13 +61,13 @@ def switch(text: str) -> bool:
     raise ValueError(f"'{text}' is neither true nor false")
 
 
-def _ulimit(text: str) -> Json:
+def _parse_ulimit(text: str) -> Json:
     name, _, values = text.partition("=")
     soft, _, hard = values.partition(":")
     return {"Name": name, "Soft": int(soft), "Hard": int(hard or soft)}
 
 
-def _device(text: str) -> Json:
+def _parse_device(text: str) -> Json:
     """Parse `HOST[:CONTAINER][:PERMISSIONS]`."""
     host, container, permissions = (*text.split(":"), "", "")[:3]
     if container and set(container) <= set("rwm"):
@@ -75,18 +75,18 @@ def _device(text: str) -> Json:
     return {"PathOnHost": host, "PathInContainer": container or host, "CgroupPermissions": permissions or "rwm"}
 
 
-def _security(text: str) -> str:
+def _parse_security_option(text: str) -> str:
     """Return a value of `security-opt`. In `seccomp=FILE`, the path is replaced by the JSON that the engine expects."""
     name, sign, value = text.partition("=")
     if name != "seccomp" or not sign or value in ("unconfined", "builtin"):
         return text
     try:
-        return f"seccomp={json.dumps(json.loads(_read(value)), separators=(',', ':'))}"
+        return f"seccomp={json.dumps(json.loads(_read_host_file(value)), separators=(',', ':'))}"
     except json.JSONDecodeError:
         raise ValueError(f"the seccomp profile {value} is not valid JSON") from None
 
 
-def _read(name: str) -> str:
+def _read_host_file(name: str) -> str:
     """Read a file on the agent's host, as the `docker` client would before calling the engine. Raises ValueError."""
     path = Path(name)
     try:
@@ -104,15 +104,15 @@ _APPENDED: dict[str, tuple[str, Reader]] = {
     "volume": ("HostConfig.Binds", str),
     "cap-add": ("HostConfig.CapAdd", str),
     "cap-drop": ("HostConfig.CapDrop", str),
-    "ulimit": ("HostConfig.Ulimits", _ulimit),
+    "ulimit": ("HostConfig.Ulimits", _parse_ulimit),
     "dns": ("HostConfig.Dns", str),
     "dns-search": ("HostConfig.DnsSearch", str),
     "dns-option": ("HostConfig.DnsOptions", str),
     "add-host": ("HostConfig.ExtraHosts", str),
-    "device": ("HostConfig.Devices", _device),
+    "device": ("HostConfig.Devices", _parse_device),
     "group-add": ("HostConfig.GroupAdd", str),
     "link": ("HostConfig.Links", str),
-    "security-opt": ("HostConfig.SecurityOpt", _security),
+    "security-opt": ("HostConfig.SecurityOpt", _parse_security_option),
     "volumes-from": ("HostConfig.VolumesFrom", str),
 }
 """The options that may be repeated. Each has the dotted path of the list that it appends to, and its parser."""
@@ -134,8 +134,8 @@ _SET: dict[str, tuple[str, Reader]] = {
     "mac-address": ("MacAddress", str),
     "stop-signal": ("StopSignal", str),
     "stop-timeout": ("StopTimeout", int),
-    "tty": ("Tty", switch),
-    "interactive": ("OpenStdin", switch),
+    "tty": ("Tty", parse_boolean),
+    "interactive": ("OpenStdin", parse_boolean),
     "blkio-weight": ("HostConfig.BlkioWeight", int),
     "cgroup-parent": ("HostConfig.CgroupParent", str),
     "cpu-period": ("HostConfig.CpuPeriod", int),
@@ -144,22 +144,22 @@ _SET: dict[str, tuple[str, Reader]] = {
     "cpus": ("HostConfig.NanoCpus", lambda text: int(float(text) * 1e9)),
     "cpuset-cpus": ("HostConfig.CpusetCpus", str),
     "cpuset-mems": ("HostConfig.CpusetMems", str),
-    "init": ("HostConfig.Init", switch),
+    "init": ("HostConfig.Init", parse_boolean),
     "ipc": ("HostConfig.IpcMode", str),
     "log-driver": ("HostConfig.LogConfig.Type", str),
-    "memory": ("HostConfig.Memory", size),
-    "memory-reservation": ("HostConfig.MemoryReservation", size),
-    "memory-swap": ("HostConfig.MemorySwap", size),
+    "memory": ("HostConfig.Memory", parse_size),
+    "memory-reservation": ("HostConfig.MemoryReservation", parse_size),
+    "memory-swap": ("HostConfig.MemorySwap", parse_size),
     "memory-swappiness": ("HostConfig.MemorySwappiness", int),
     "network": ("HostConfig.NetworkMode", str),
-    "oom-kill-disable": ("HostConfig.OomKillDisable", switch),
+    "oom-kill-disable": ("HostConfig.OomKillDisable", parse_boolean),
     "oom-score-adj": ("HostConfig.OomScoreAdj", int),
     "pid": ("HostConfig.PidMode", str),
     "pids-limit": ("HostConfig.PidsLimit", int),
-    "privileged": ("HostConfig.Privileged", switch),
-    "read-only": ("HostConfig.ReadonlyRootfs", switch),
+    "privileged": ("HostConfig.Privileged", parse_boolean),
+    "read-only": ("HostConfig.ReadonlyRootfs", parse_boolean),
     "runtime": ("HostConfig.Runtime", str),
-    "shm-size": ("HostConfig.ShmSize", size),
+    "shm-size": ("HostConfig.ShmSize", parse_size),
     "userns": ("HostConfig.UsernsMode", str),
     "uts": ("HostConfig.UTSMode", str),
     "volume-driver": ("HostConfig.VolumeDriver", str),
@@ -167,43 +167,43 @@ _SET: dict[str, tuple[str, Reader]] = {
 """The options with a single value. Each has the dotted path of the field that it sets, and its parser."""
 
 
-def apply(body: Json, parameters: tuple[Parameter, ...]) -> None:
+def apply_parameters(body: Json, parameters: tuple[Parameter, ...]) -> None:
     """Change the body of a create call according to the parameters. Raises ParameterError."""
     for parameter in parameters:
         name = parameter.key.lstrip("-")
         try:
-            _apply(body, _SHORT.get(name, name), parameter.value)
+            _apply_option(body, _ALIASES.get(name, name), parameter.value)
         except ValueError as error:
             raise ParameterError(f"Docker parameter '{parameter.key}': {error}") from None
 
 
-def _apply(body: Json, name: str, value: str) -> None:
+def _apply_option(body: Json, name: str, value: str) -> None:
     """Apply one option, given by its long name, to the body. Raises ValueError if it is invalid or not allowed."""
     if name in _REFUSED:
         raise ValueError("it is not allowed for a task's container")
     if name in _APPENDED:
         path, parse = _APPENDED[name]
-        parent, key = _at(body, path)
+        parent, key = _resolve_path(body, path)
         parent.setdefault(key, []).append(parse(value))
     elif name in _MAPPED:
-        parent, key = _at(body, _MAPPED[name])
+        parent, key = _resolve_path(body, _MAPPED[name])
         entry_name, _, entry_value = value.partition("=")
         parent.setdefault(key, {})[entry_name] = entry_value
     elif name in _SET:
         path, parse = _SET[name]
-        parent, key = _at(body, path)
+        parent, key = _resolve_path(body, path)
         parent[key] = parse(value)
     elif name in _FILES:
         _apply_file(body, name, value)
     elif name == "tmpfs":
         target, _, options = value.partition(":")
-        _at(body, "HostConfig.Tmpfs")[0].setdefault("Tmpfs", {})[target] = options
+        _resolve_path(body, "HostConfig.Tmpfs")[0].setdefault("Tmpfs", {})[target] = options
     elif name == "expose":
         body.setdefault("ExposedPorts", {})[value if "/" in value else f"{value}/tcp"] = {}
     elif name == "publish":
-        _publish(body, value)
+        _apply_publish(body, value)
     elif name in ("network-alias", "net-alias", "ip", "ip6"):
-        _attach(body, name, value)
+        _apply_network_option(body, name, value)
     else:
         raise ValueError("this agent does not support it")
 
@@ -213,8 +213,8 @@ def _apply_file(body: Json, name: str, path: str) -> None:
 
     The engine expects variables as a list of such lines, and labels as a map.
     """
-    parent, key = _at(body, _FILES[name])
-    stripped = (line.strip() for line in _read(path).splitlines())
+    parent, key = _resolve_path(body, _FILES[name])
+    stripped = (line.strip() for line in _read_host_file(path).splitlines())
     lines = [line for line in stripped if line and not line.startswith("#")]
     if name == "env-file":
         parent.setdefault(key, []).extend(lines)
@@ -223,7 +223,7 @@ def _apply_file(body: Json, name: str, path: str) -> None:
         parent.setdefault(key, {}).update((label, value) for label, _, value in pairs)
 
 
-def _at(body: Json, path: str) -> tuple[Json, str]:
+def _resolve_path(body: Json, path: str) -> tuple[Json, str]:
     """Return the object and the key that a dotted path refers to. Missing objects on the way are created."""
     *parents, key = path.split(".")
     for parent in parents:
@@ -231,7 +231,7 @@ def _at(body: Json, path: str) -> tuple[Json, str]:
     return body, key
 
 
-def _publish(body: Json, value: str) -> None:
+def _apply_publish(body: Json, value: str) -> None:
     """Apply the option `publish`, whose value is `[[ip:][host port]:]container port[/protocol]`."""
     ports, _, protocol = value.partition("/")
     address, host, container = ("", "", *ports.rsplit(":", 2))[-3:]
@@ -248,7 +248,7 @@ def publish(body: Json, container_port: int, host_port: str, protocol: str, addr
     bindings.setdefault(port, []).append({"HostIp": address, "HostPort": host_port})
 
 
-def _attach(body: Json, name: str, value: str) -> None:
+def _apply_network_option(body: Json, name: str, value: str) -> None:
     """Apply a network alias or a fixed IP address. These need a user-defined network."""
     networks = body.get("NetworkingConfig", {}).get("EndpointsConfig", {})
     if not networks:

@@ -17,7 +17,7 @@ from pathlib import Path
 from signal import Signals
 from typing import NamedTuple
 
-from mesosctl.runtime.process.processes import descendants
+from mesosctl.runtime.process.processes import find_descendants
 
 _SHELLS = (b"sh", b"ash", b"bash", b"dash", b"ksh", b"zsh")
 _POLL_SECONDS = 0.1
@@ -51,7 +51,7 @@ def freeze_shell(pid: int, container_id: str, stop_signal: int, *, has_init: boo
             # The engine runs in a virtual machine, so on this host the pid belongs to another process.
             return False
         children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
-        command = _read(int(children[0]) if has_init and children else pid)
+        command = _read_process(int(children[0]) if has_init and children else pid)
         if command is None or not command.is_shell or _has_trap(command, stop_signal):
             return False
         os.kill(pid, Signals.SIGSTOP)
@@ -67,8 +67,8 @@ async def stop_programs(frozen: int, stop_signal: int) -> None:
     listed: set[int] | None = None
     while True:
         # Keep following the processes that are already known. In the host's PID namespace, orphans leave the tree.
-        previously_listed, listed = listed, {*living, *descendants(frozen, *living)}
-        living = {pid: process for pid in listed if (process := _read(pid))}
+        previously_listed, listed = listed, {*living, *find_descendants(frozen, *living)}
+        living = {pid: process for pid in listed if (process := _read_process(pid))}
         # Require two equal listings, because a single one can miss the children of a process that is just exiting.
         if not living and listed == previously_listed:
             return
@@ -83,7 +83,7 @@ async def stop_programs(frozen: int, stop_signal: int) -> None:
         await asyncio.sleep(_POLL_SECONDS)
 
 
-def signal_number(name: str) -> int:
+def parse_signal(name: str) -> int:
     """Return the number of an image's STOPSIGNAL, such as `SIGQUIT`, `quit` or `3`; SIGTERM if it is unknown."""
     if name.isdecimal():
         return int(name) or Signals.SIGTERM
@@ -95,7 +95,7 @@ def _has_trap(shell: _Process, stop_signal: int) -> bool:
     return shell.handles(stop_signal) or bool(shell.ignored >> (Signals.SIGTERM - 1) & 1)
 
 
-def _read(pid: int) -> _Process | None:
+def _read_process(pid: int) -> _Process | None:
     """Read a process's parent and signal masks from /proc. Return None if it has exited."""
     try:
         lines = Path(f"/proc/{pid}/status").read_bytes().splitlines()

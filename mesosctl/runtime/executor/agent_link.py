@@ -18,7 +18,7 @@ from typing import Any, Protocol
 
 import msgspec
 
-from mesosctl.runtime.addresses import address_text
+from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.executor.task_life import Identity
 from mesosctl.runtime.flags.kinds import parse_duration
 from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID
@@ -26,7 +26,7 @@ from mesosctl.runtime.protocol.codec import decode, encode
 from mesosctl.runtime.protocol.errors import RecordError
 from mesosctl.runtime.protocol.executor import Call, Event
 from mesosctl.runtime.protocol.recordio import RecordDecoder
-from mesosctl.runtime.tls import client
+from mesosctl.runtime.tls import load_client_tls
 from mesosctl.runtime.tls_choice import TlsChoice
 
 _STDERR = 2
@@ -59,7 +59,7 @@ class AgentLink:
 
         Raises KeyError and ValueError.
         """
-        self.endpoint = agent or agent_endpoint(environment)
+        self.endpoint = agent or parse_agent_endpoint(environment)
         self.identity = Identity(
             FrameworkID(environment["MESOS_FRAMEWORK_ID"]), ExecutorID(environment["MESOS_EXECUTOR_ID"])
         )
@@ -74,7 +74,7 @@ class AgentLink:
         self._calls: asyncio.Queue[Call] = asyncio.Queue()
         self._done = asyncio.Event()
         self._running: set[asyncio.Task[None]] = set()
-        self._complaints: set[str] = set()
+        self._logged_failures: set[str] = set()
 
     def send(self, call: Call) -> None:
         self._calls.put_nowait(call)
@@ -82,30 +82,30 @@ class AgentLink:
     def stop(self) -> None:
         self._done.set()
 
-    def complain(self, text: str) -> None:
+    def log_once(self, text: str) -> None:
         """Log a failure, unless the same text has been logged since the executor last subscribed.
 
         The agent may be down for months, and nothing rotates the log during that time.
         """
-        if text not in self._complaints:
-            self._complaints.add(text)
+        if text not in self._logged_failures:
+            self._logged_failures.add(text)
             log(text)
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Run `work` in the background. Its exception goes to the loop's exception handler, like a callback's."""
         task = asyncio.create_task(work)
         self._running.add(task)
-        task.add_done_callback(self._finished)
+        task.add_done_callback(self._on_task_done)
         return task
 
-    def _finished(self, task: asyncio.Task[None]) -> None:
+    def _on_task_done(self, task: asyncio.Task[None]) -> None:
         self._running.discard(task)
         if not task.cancelled():
             task.result()
 
     async def serve(self, executor: ExecutorCore) -> None:
         """Exchange events and calls with the agent until `stop` is called."""
-        tasks = [self.spawn(self._listen(executor)), self.spawn(self._speak())]
+        tasks = [self.spawn(self._receive_events(executor)), self.spawn(self._send_calls())]
         await self._done.wait()
         for task in tasks:
             task.cancel()
@@ -118,14 +118,14 @@ class AgentLink:
         """
         errors: list[Exception] = []
 
-        def caught(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        def handle_loop_exception(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
             if "handle" in context and "exception" in context:  # from a callback, not a mere warning of asyncio
                 errors.append(context["exception"])
                 self.stop()
             else:
                 loop.default_exception_handler(context)
 
-        asyncio.get_running_loop().set_exception_handler(caught)
+        asyncio.get_running_loop().set_exception_handler(handle_loop_exception)
         await self.serve(executor)
         if not errors:
             return
@@ -139,7 +139,7 @@ class AgentLink:
                     await connection.call(encode(call))
         raise RuntimeError(message) from errors[0]
 
-    async def _listen(self, executor: ExecutorCore) -> None:
+    async def _receive_events(self, executor: ExecutorCore) -> None:
         """Subscribe, pass each event to the executor, and subscribe again whenever the connection is lost.
 
         The executor is told that it is abandoned if the agent rejects it or does not come back. If the framework uses
@@ -152,26 +152,26 @@ class AgentLink:
             try:
                 async for record in self._connection.subscribe(encode(executor.subscription())):
                     if not was_subscribed:
-                        self._complaints.clear()
+                        self._logged_failures.clear()
                     was_subscribed = True
                     executor.event(decode(Event, record))
             except CallRefusedError as error:
                 log(f"The agent rejected this executor: {error}")
                 break
             except (OSError, EOFError, RecordError, ValueError) as error:
-                self.complain(f"Lost the agent: {error}")
+                self.log_once(f"Lost the agent: {error}")
 
             executor.disconnected()
             if was_subscribed:
                 deadline = loop.time() + self._recovery_seconds
             else:
-                self.endpoint.tls.failed()  # the agent may have been restarted with TLS, or without it
+                self.endpoint.tls.record_failure()  # the agent may have been restarted with TLS, or without it
             if not self._checkpoint or loop.time() > deadline:
                 break
             await asyncio.sleep(random.uniform(0, self._backoff_seconds))
         executor.abandoned()
 
-    async def _speak(self) -> None:
+    async def _send_calls(self) -> None:
         """Send the queued calls in order. A failed call is dropped here, because the next subscription repeats it."""
         while True:
             call = await self._calls.get()
@@ -209,7 +209,7 @@ class AgentConnection:
             if headers.get("transfer-encoding", "").lower() != "chunked":
                 raise ConnectionError("The agent's event stream is not chunked")
             records = RecordDecoder()
-            async for chunk in chunks(reader):
+            async for chunk in read_chunks(reader):
                 for record in records.feed(chunk):
                     yield record
         except asyncio.IncompleteReadError:
@@ -248,7 +248,7 @@ class AgentConnection:
 
         Raises ConnectionError for status 503, and CallRefusedError for any other status than `expected`.
         """
-        writer.write(self._agent.head(_PATH, body, "Accept: application/json\r\n") + body)
+        writer.write(self._agent.format_request_head(_PATH, body, "Accept: application/json\r\n") + body)
         status, headers = await read_head(reader)
         content = b""
         if "content-length" in headers:
@@ -262,22 +262,22 @@ class AgentConnection:
 
 async def read_head(reader: asyncio.StreamReader) -> tuple[int, dict[str, str]]:
     """Read the status and the headers of an answer; header names are in lower case."""
-    status = int((await _line(reader)).split(" ")[1])
+    status = int((await _read_line(reader)).split(" ")[1])
     headers = {}
-    while line := await _line(reader):
+    while line := await _read_line(reader):
         name, _, value = line.partition(":")
         headers[name.lower()] = value.strip()
     return status, headers
 
 
-async def chunks(reader: asyncio.StreamReader) -> AsyncGenerator[bytes, None]:
+async def read_chunks(reader: asyncio.StreamReader) -> AsyncGenerator[bytes, None]:
     """Yield the chunks of a chunked body."""
-    while size := int((await _line(reader)).partition(";")[0], 16):
+    while size := int((await _read_line(reader)).partition(";")[0], 16):
         yield await reader.readexactly(size)
         await reader.readexactly(2)
 
 
-async def _line(reader: asyncio.StreamReader) -> str:
+async def _read_line(reader: asyncio.StreamReader) -> str:
     return (await reader.readuntil(b"\r\n"))[:-2].decode("latin-1")
 
 
@@ -308,31 +308,35 @@ class AgentEndpoint(msgspec.Struct, frozen=True):
             raise error.with_traceback(None) from None
 
     async def _open(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        tls = await self.tls.settings(self.host, self.port)
+        tls = await self.tls.choose_settings(self.host, self.port)
         if tls is None:
             return await asyncio.open_connection(self.host, self.port)
         name = tls.name(self.name) or self.host
         return await asyncio.open_connection(self.host, self.port, ssl=tls.context, server_hostname=name)
 
-    def head(self, path: str, body: bytes, headers: str) -> bytes:
+    def format_request_head(self, path: str, body: bytes, headers: str) -> bytes:
         """Return the request line and headers for posting JSON. `headers` has extra lines, each ending in CRLF."""
         token = f"Authorization: Bearer {self.token}\r\n" if self.token else ""
-        address = address_text(self.host, self.port)
+        address = format_host_and_port(self.host, self.port)
         return (
             f"POST {path} HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\n"
             f"{token}{headers}Content-Length: {len(body)}\r\n\r\n"
         ).encode()
 
 
-def agent_endpoint(environment: Mapping[str, str]) -> AgentEndpoint:
+def parse_agent_endpoint(environment: Mapping[str, str]) -> AgentEndpoint:
     """Parse the agent's address from the environment that the agent gives executors. Raises KeyError and ValueError."""
     host, _, port = environment["MESOS_AGENT_ENDPOINT"].rpartition(":")
-    tls = client(environment)
-    choice = TlsChoice(tls, asks_first=False, read_again=(lambda: client(_tls_now(environment))) if tls else None)
+    tls = load_client_tls(environment)
+    choice = TlsChoice(
+        tls,
+        asks_first=False,
+        read_again=(lambda: load_client_tls(_read_current_tls_variables(environment))) if tls else None,
+    )
     return AgentEndpoint(host.strip("[]"), int(port), choice, environment.get(HOSTNAME), environment.get(TOKEN))
 
 
-def _tls_now(environment: Mapping[str, str]) -> Mapping[str, str]:
+def _read_current_tls_variables(environment: Mapping[str, str]) -> Mapping[str, str]:
     """Return the TLS variables that the agent wrote at its latest start, or `environment` if they cannot be read."""
     try:
         with open(environment[TLS_NOW], "rb") as file:

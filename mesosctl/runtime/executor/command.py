@@ -30,11 +30,11 @@ class CommandProgram(AgentLink):
         super().__init__(environment, agent)
         self._executor = CommandExecutor(self.identity, self.shutdown_grace_seconds, LoopClock(), self)
         inherited = {name: value for name, value in environment.items() if name not in _PRIVATE}
-        self._process = TaskProcess(inherited, environment.get(TASK_USER), self._executor.exited)
+        self._process = TaskProcess(inherited, environment.get(TASK_USER), self._executor.on_exited)
 
     def start(self, task: TaskInfo) -> None:
         self._process.start(task)
-        self._executor.started()
+        self._executor.on_started()
 
     def signal(self, number: int) -> None:
         self._process.signal(number)
@@ -49,4 +49,4 @@ class CommandProgram(AgentLink):
         self._process.adopt_orphans()
 
     async def run(self) -> None:
-        await self.serve_or_fail(self._executor, self._executor.crashed)
+        await self.serve_or_fail(self._executor, self._executor.on_crashed)

@@ -58,14 +58,14 @@ class CommandExecutor:
 
     def subscription(self) -> Call:
         """Return the SUBSCRIBE call, for the first subscription or a later one."""
-        return self._reports.subscription([self._life.info] if self._life else [])
+        return self._reports.make_subscribe_call([self._life.info] if self._life else [])
 
     def event(self, event: Event) -> None:
         """Handle an event of the agent."""
         match event.type:
             case Event.Type.SUBSCRIBED if event.subscribed:
                 self._framework = event.subscribed.framework_info
-                self._reports.subscribed()
+                self._reports.on_subscribed()
                 if self._life:
                     self._life.agent_found()
             case Event.Type.LAUNCH if event.launch and self._life is None:
@@ -74,7 +74,7 @@ class CommandExecutor:
                 policy = event.kill.kill_policy
                 self._life.kill(grace_seconds(policy) if policy else self._life.grace_seconds)
             case Event.Type.ACKNOWLEDGED if event.acknowledged:
-                self._reports.acknowledged(event.acknowledged.task_id.value, event.acknowledged.uuid)
+                self._reports.on_acknowledged(event.acknowledged.task_id.value, event.acknowledged.uuid)
                 if self._life and not self._life.is_alive and not self._reports.waiting:
                     self._effects.stop()
             case Event.Type.SHUTDOWN | Event.Type.ERROR:
@@ -92,20 +92,20 @@ class CommandExecutor:
         self._orphaned = True
         self._shut_down()
 
-    def crashed(self, message: str) -> list[Call]:
+    def on_crashed(self, message: str) -> list[Call]:
         """Fail the task after an unexpected exception, and return the calls to send before exiting."""
         if self._life:
-            self._life.crashed(message)
-        return self._reports.unacknowledged()
+            self._life.on_executor_crashed(message)
+        return self._reports.make_unacknowledged_calls()
 
-    def started(
+    def on_started(
         self, container_status: ContainerStatus | None = None, data: bytes | None = None, labels: Labels | None = None
     ) -> None:
         """Report that the command is running. The arguments go into the status update."""
         assert self._life is not None
-        self._life.started(container_status, data, labels)
+        self._life.on_started(container_status, data, labels)
 
-    def failed(self, problem: str, *, may_have_started: bool = False) -> None:
+    def on_failed(self, problem: str, *, may_have_started: bool = False) -> None:
         """Fail the task because its command could not be started.
 
         `may_have_started` selects another reason for the status update. Marathon uses the reason to tell whether the
@@ -113,28 +113,28 @@ class CommandExecutor:
         """
         assert self._life is not None
         if may_have_started:
-            self._life.failed(problem, TaskStatus.Reason.REASON_EXECUTOR_TERMINATED)
+            self._life.on_start_failed(problem, TaskStatus.Reason.REASON_EXECUTOR_TERMINATED)
         else:
-            self._life.failed(problem)
+            self._life.on_start_failed(problem)
         self._stop_if_orphaned()
 
-    def stop_signal_pending(self) -> None:
+    def on_stop_signal_pending(self) -> None:
         """Suspend the task's grace period, because the stop signal has not reached the command yet."""
         assert self._life is not None
         self._life.stop_signal_pending()
 
-    def stop_signal_delivered(self) -> None:
+    def on_stop_signal_delivered(self) -> None:
         """Start the task's grace period, now that the stop signal has reached the command."""
         assert self._life is not None
         self._life.stop_signal_delivered()
 
-    def exited(self, status: int, message: str | None = None, limitation: TaskStatus.Reason | None = None) -> None:
+    def on_exited(self, status: int, message: str | None = None, limitation: TaskStatus.Reason | None = None) -> None:
         """Report that the command has exited. `status` is encoded as by waitpid(2).
 
         `limitation` is given if the command was killed for exceeding a resource limit.
         """
         assert self._life is not None
-        self._life.exited(status, message, limitation)
+        self._life.on_exited(status, message, limitation)
         self._stop_if_orphaned()
 
     def _launch(self, task: TaskInfo) -> None:
@@ -143,7 +143,7 @@ class CommandExecutor:
         try:
             self._effects.start(task)
         except (OSError, ValueError, LookupError) as error:
-            self.failed(str(error))
+            self.on_failed(str(error))
 
     def _shut_down(self) -> None:
         """Kill the task within the executor's shutdown grace period, or exit if nothing is left to do."""

@@ -18,7 +18,7 @@ from signal import SIGTERM
 from msgspec.structs import replace
 
 from mesosctl.runtime.clock import LoopClock
-from mesosctl.runtime.executor.agent_link import AgentEndpoint, AgentLink, chunks, log, read_head
+from mesosctl.runtime.executor.agent_link import AgentEndpoint, AgentLink, log, read_chunks, read_head
 from mesosctl.runtime.executor.checks.probes import IndirectProber
 from mesosctl.runtime.executor.checks.targets import NotTried
 from mesosctl.runtime.executor.default_core import DefaultExecutor
@@ -50,30 +50,32 @@ class AgentApi:
 
         Raises OSError, EOFError, ValueError and AgentCallError.
         """
-        async with self._asked(call, "Accept: application/json\r\n") as (reader, headers):
+        async with self._open_response(call, "Accept: application/json\r\n") as (reader, headers):
             body = await reader.readexactly(int(headers.get("content-length", "0")))
             return decode(Response, body) if body else None
 
-    async def session(self, call: Call, running: asyncio.Event) -> None:
+    async def run_session(self, call: Call, running: asyncio.Event) -> None:
         """Send a call that launches a session (a command inside a container), and discard its output until it exits.
 
         Cancelling this closes the connection, which kills the command. `running` is set while the command runs. Raises
         the same errors as `call`.
         """
         accept = "Accept: application/recordio\r\nMessage-Accept: application/json\r\n"
-        async with self._asked(call, accept) as (reader, _), aclosing(chunks(reader)) as records:
+        async with self._open_response(call, accept) as (reader, _), aclosing(read_chunks(reader)) as records:
             running.set()
             async for _ in records:
                 pass
         running.clear()
 
     @asynccontextmanager
-    async def _asked(self, call: Call, accept: str) -> AsyncIterator[tuple[asyncio.StreamReader, dict[str, str]]]:
+    async def _open_response(
+        self, call: Call, accept: str
+    ) -> AsyncIterator[tuple[asyncio.StreamReader, dict[str, str]]]:
         """Send a call on a new connection, and yield a reader for the response's body and the response's headers."""
         reader, writer = await self._agent.open()
         try:
             body = encode(call)
-            writer.write(self._agent.head("/api/v1", body, f"{accept}Connection: close\r\n") + body)
+            writer.write(self._agent.format_request_head("/api/v1", body, f"{accept}Connection: close\r\n") + body)
             status, headers = await read_head(reader)
             if status != 200:
                 text = await reader.readexactly(int(headers.get("content-length", "0")))
@@ -117,32 +119,32 @@ class DefaultProgram(AgentLink):
         return IndirectProber(run, lambda problem: log(f"A check had no result: {problem}"), NotTried.NO_AGENT)
 
     async def run(self) -> None:
-        await self.serve_or_fail(self._executor, self._executor.crashed)
+        await self.serve_or_fail(self._executor, self._executor.on_crashed)
 
     async def _launch(self, container_id: ContainerID, task: TaskInfo) -> None:
         try:
-            await self._api.call(launch_call(container_id, task))
+            await self._api.call(build_launch_call(container_id, task))
         except _FAILURES as error:
-            self._executor.launch_failed(container_id, str(error))
+            self._executor.on_launch_failed(container_id, str(error))
             return
 
         # This link only helps people to find a task's sandbox, so a failure is ignored.
         with suppress(OSError), directory_in_sandbox(str(self._sandbox), TASKS, create=True) as tasks:
             (tasks / task.task_id.value).symlink_to(self._sandbox / CONTAINERS / container_id.value)
-        self._executor.launched(container_id)
+        self._executor.on_launched(container_id)
 
     async def _wait(self, container_id: ContainerID) -> None:
         try:
-            status = await self._end_of(container_id)
+            status = await self._wait_for_exit(container_id)
         except (ValueError, AgentCallError) as error:
             log(f"Cannot wait for container {container_id.value}: {error}")
             status = None
         if status is None:
-            self._executor.lost(container_id)
+            self._executor.on_lost(container_id)
         else:
-            self._executor.exited(container_id, status)
+            self._executor.on_exited(container_id, status)
 
-    async def _end_of(self, container_id: ContainerID) -> int | None:
+    async def _wait_for_exit(self, container_id: ContainerID) -> int | None:
         """Wait until a container exits, and return its wait status, or None if the agent does not know it.
 
         Retries while the agent is unreachable. Raises ValueError and AgentCallError.
@@ -168,17 +170,17 @@ class DefaultProgram(AgentLink):
         remove = Call.RemoveNestedContainer(container_id)
 
         try:
-            await self._api.session(
+            await self._api.run_session(
                 Call(type=Call.Type.LAUNCH_NESTED_CONTAINER_SESSION, launch_nested_container_session=launch), running
             )
-            status = await self._end_of(container_id)
+            status = await self._wait_for_exit(container_id)
         except (OSError, EOFError) as error:
-            self.complain(f"Cannot run a check without the agent: {error}")
+            self.log_once(f"Cannot run a check without the agent: {error}")
             return NotTried.NO_AGENT
         except AgentCallError as error:
             raise ValueError(str(error)) from None
 
-        await self._try(Call(type=Call.Type.REMOVE_NESTED_CONTAINER, remove_nested_container=remove))
+        await self._try_call(Call(type=Call.Type.REMOVE_NESTED_CONTAINER, remove_nested_container=remove))
         if status is None:
             raise ValueError("The command's status is unknown")
         code = os.waitstatus_to_exitcode(status)
@@ -189,30 +191,30 @@ class DefaultProgram(AgentLink):
         kill = Call.KillNestedContainer(container_id, number)
         call = Call(type=Call.Type.KILL_NESTED_CONTAINER, kill_nested_container=kill)
         if number == SIGTERM:
-            self._executor.stop_signal_pending(container_id)
-        while not await self._try(call):
+            self._executor.on_stop_signal_pending(container_id)
+        while not await self._try_call(call):
             await asyncio.sleep(_RETRY_SECONDS)
         if number == SIGTERM:
-            self._executor.stop_signal_delivered(container_id)
+            self._executor.on_stop_signal_delivered(container_id)
 
-    async def _try(self, call: Call) -> bool:
+    async def _try_call(self, call: Call) -> bool:
         """Send a call, and log any failure. Return False if the agent did not answer, and True even if it refused."""
         try:
             await self._api.call(call)
         except (OSError, EOFError) as error:
-            self.complain(f"{call.type} failed: {error}")
+            self.log_once(f"{call.type} failed: {error}")
             return False
         except (ValueError, AgentCallError) as error:
             log(f"{call.type} failed: {error}")
         return True
 
 
-def launch_call(container_id: ContainerID, task: TaskInfo) -> Call:
+def build_launch_call(container_id: ContainerID, task: TaskInfo) -> Call:
     """Return the call that launches a task's container.
 
     A task that does not share the executor's control groups needs LAUNCH_CONTAINER, the only call that sets limits.
     """
-    command, container = task_command(task), task_container(task)
+    command, container = build_task_command(task), build_task_container(task)
     if container and container.linux_info and not container.linux_info.share_cgroups:
         limited = Call.LaunchContainer(container_id, command, task.resources, container, task.limits)
         return Call(type=Call.Type.LAUNCH_CONTAINER, launch_container=limited)
@@ -220,7 +222,7 @@ def launch_call(container_id: ContainerID, task: TaskInfo) -> Call:
     return Call(type=Call.Type.LAUNCH_NESTED_CONTAINER, launch_nested_container=launch)
 
 
-def task_command(task: TaskInfo) -> CommandInfo:
+def build_task_command(task: TaskInfo) -> CommandInfo:
     """Return the command of a task's container, with the role of its resources in the environment."""
     command = task.command or CommandInfo()
     task_variables = command.environment.variables if command.environment else ()
@@ -230,16 +232,18 @@ def task_command(task: TaskInfo) -> CommandInfo:
     return replace(command, environment=Environment((*role_variables, *task_variables)))
 
 
-def task_container(task: TaskInfo) -> ContainerInfo | None:
+def build_task_container(task: TaskInfo) -> ContainerInfo | None:
     """Return a task's ContainerInfo, with a volume added for each of its persistent volumes."""
-    volumes = tuple(_seen_from(resource) for resource in task.resources if resource.disk and resource.disk.volume)
+    volumes = tuple(
+        _make_parent_volume(resource) for resource in task.resources if resource.disk and resource.disk.volume
+    )
     if not volumes:
         return task.container
     container = task.container or ContainerInfo(type=ContainerInfo.Type.MESOS)
     return replace(container, volumes=(*container.volumes, *volumes))
 
 
-def _seen_from(resource: Resource) -> Volume:
+def _make_parent_volume(resource: Resource) -> Volume:
     """Return a volume that gives a nested container a persistent volume, which lies in the executor's sandbox."""
     assert resource.disk is not None
     assert resource.disk.volume is not None

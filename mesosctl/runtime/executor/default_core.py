@@ -104,7 +104,7 @@ class DefaultExecutor:
 
     def subscription(self) -> Call:
         """Return the SUBSCRIBE call, for the first subscription or a later one."""
-        return self._reports.subscription(member.life.info for member in self._members.values())
+        return self._reports.make_subscribe_call(member.life.info for member in self._members.values())
 
     def event(self, event: Event) -> None:
         """Handle an event of the agent."""
@@ -112,7 +112,7 @@ class DefaultExecutor:
             case Event.Type.SUBSCRIBED if event.subscribed:
                 self._framework = event.subscribed.framework_info
                 self._container_id = event.subscribed.container_id
-                self._reports.subscribed()
+                self._reports.on_subscribed()
                 for member in self._members.values():
                     member.life.agent_found()
             case Event.Type.LAUNCH_GROUP if event.launch_group:
@@ -120,7 +120,7 @@ class DefaultExecutor:
             case Event.Type.KILL if event.kill:
                 self._kill(event.kill.task_id.value, event.kill.kill_policy)
             case Event.Type.ACKNOWLEDGED if event.acknowledged:
-                self._reports.acknowledged(event.acknowledged.task_id.value, event.acknowledged.uuid)
+                self._reports.on_acknowledged(event.acknowledged.task_id.value, event.acknowledged.uuid)
                 self._stop_if_done()
             # LAUNCH is treated as an error, because this executor only runs task groups.
             case Event.Type.SHUTDOWN | Event.Type.ERROR | Event.Type.LAUNCH:
@@ -140,41 +140,41 @@ class DefaultExecutor:
         """
         self._effects.stop()
 
-    def crashed(self, message: str) -> list[Call]:
+    def on_crashed(self, message: str) -> list[Call]:
         """Fail all tasks after an unexpected exception, and return the calls to send before exiting."""
         for member in self._members.values():
-            member.life.crashed(message)
-        return self._reports.unacknowledged()
+            member.life.on_executor_crashed(message)
+        return self._reports.make_unacknowledged_calls()
 
-    def launched(self, container_id: ContainerID) -> None:
+    def on_launched(self, container_id: ContainerID) -> None:
         member = self._by_container[container_id.value]
         member.is_launched = True
-        self._settle(member.group)
+        self._finish_group_launch(member.group)
 
-    def launch_failed(self, container_id: ContainerID, problem: str) -> None:
+    def on_launch_failed(self, container_id: ContainerID, problem: str) -> None:
         member = self._by_container[container_id.value]
         member.problem = problem
-        self._settle(member.group)
+        self._finish_group_launch(member.group)
 
-    def stop_signal_pending(self, container_id: ContainerID) -> None:
+    def on_stop_signal_pending(self, container_id: ContainerID) -> None:
         """Suspend a task's grace period, because the stop signal has not reached its container yet."""
         self._by_container[container_id.value].life.stop_signal_pending()
 
-    def stop_signal_delivered(self, container_id: ContainerID) -> None:
+    def on_stop_signal_delivered(self, container_id: ContainerID) -> None:
         """Start a task's grace period, now that the stop signal has reached its container."""
         self._by_container[container_id.value].life.stop_signal_delivered()
 
-    def exited(self, container_id: ContainerID, status: int) -> None:
+    def on_exited(self, container_id: ContainerID, status: int) -> None:
         """Report that a task's container has exited. `status` is encoded as by waitpid(2)."""
         member = self._by_container[container_id.value]
-        member.life.exited(status)
-        self._ended(member)
+        member.life.on_exited(status)
+        self._on_member_ended(member)
 
-    def lost(self, container_id: ContainerID) -> None:
+    def on_lost(self, container_id: ContainerID) -> None:
         """Report that a task's container has exited with an unknown status, as can happen after an agent restart."""
         member = self._by_container[container_id.value]
-        member.life.lost("Command terminated with unknown status")
-        self._ended(member)
+        member.life.on_lost("Command terminated with unknown status")
+        self._on_member_ended(member)
 
     def _launch(self, tasks: Iterable[TaskInfo]) -> None:
         """Launch a container for each task of a new group."""
@@ -192,7 +192,7 @@ class DefaultExecutor:
         for member in group.members:
             self._effects.launch(member.container_id, member.life.info)
 
-    def _settle(self, group: _Group) -> None:
+    def _finish_group_launch(self, group: _Group) -> None:
         """Once every launch in a group has finished, report the tasks as started. If any launch failed, kill the
         rest.
         """
@@ -203,15 +203,15 @@ class DefaultExecutor:
         group.is_ending = bool(failed)
         for member in group.members:
             if member.problem is not None:
-                member.life.failed(member.problem, Reason.REASON_CONTAINER_LAUNCH_FAILED)
+                member.life.on_start_failed(member.problem, Reason.REASON_CONTAINER_LAUNCH_FAILED)
                 continue
             if failed:
                 member.life.kill(member.life.grace_seconds)
-            member.life.started(ContainerStatus(container_id=member.container_id))
+            member.life.on_started(ContainerStatus(container_id=member.container_id))
             self._effects.wait(member.container_id)
         self._stop_if_done()
 
-    def _ended(self, member: _Member) -> None:
+    def _on_member_ended(self, member: _Member) -> None:
         """Kill the rest of a task's group if the task failed or was killed, and exit if nothing is left."""
         group = member.group
         if member.life.state in _FAILURES and not group.is_ending:

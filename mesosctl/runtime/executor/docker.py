@@ -34,7 +34,7 @@ from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo
 
 Json = dict[str, Any]
 
-_ENGINES_GRACE_SECONDS = 10
+_DEFAULT_STOP_TIMEOUT_SECONDS = 10
 
 
 class DockerProcess:
@@ -54,7 +54,7 @@ class DockerProcess:
         Raises ValueError if the task asks for a container that cannot be created.
         """
         variables = task.command.environment.variables if task.command and task.command.environment else ()
-        request = task_request(self._place, task)
+        request = build_task_request(self._place, task)
         secret_names = {variable.name for variable in variables if variable.secret}
         self._spawn(self._run(request, secret_names))
 
@@ -65,23 +65,23 @@ class DockerProcess:
         try:
             ended = await self.container.run(
                 request,
-                lambda report: self._executor.started(report.container_status, report.data, report.labels),
+                lambda report: self._executor.on_started(report.container_status, report.data, report.labels),
                 secrets,
             )
         except EngineError as error:
             # If the engine stopped answering instead of refusing the call, it may have started the container.
-            self._executor.failed(str(error), may_have_started=not error.status)
+            self._executor.on_failed(str(error), may_have_started=not error.status)
         else:
-            self._executor.exited(ended.status, ended.message, ended.reason)
+            self._executor.on_exited(ended.status, ended.message, ended.reason)
 
     async def _stop(self) -> None:
-        self._executor.stop_signal_pending()
+        self._executor.on_stop_signal_pending()
         try:
-            await self.container.stop(self._executor.stop_signal_delivered)
+            await self.container.stop(self._executor.on_stop_signal_delivered)
         except EngineError as error:
             log(str(error))
             # The engine has refused the stop signal, so only SIGKILL is left.
-            self._executor.stop_signal_delivered()
+            self._executor.on_stop_signal_delivered()
 
     async def _kill(self) -> None:
         try:
@@ -90,7 +90,7 @@ class DockerProcess:
             log(str(error))
 
 
-def task_request(place: ContainerPlace, task: TaskInfo) -> Json:
+def build_task_request(place: ContainerPlace, task: TaskInfo) -> Json:
     """Return the body of the call that creates a task's container. Raises ValueError if the task is invalid."""
     if task.container is None:
         raise ValueError("The task has no container")
@@ -99,7 +99,7 @@ def task_request(place: ContainerPlace, task: TaskInfo) -> Json:
 
     # The engine may stop the container by itself, as in a restart without live-restore. It should then allow the task's
     # grace period too.
-    if (grace := grace_seconds(task.kill_policy)) > _ENGINES_GRACE_SECONDS:
+    if (grace := grace_seconds(task.kill_policy)) > _DEFAULT_STOP_TIMEOUT_SECONDS:
         request.setdefault("StopTimeout", math.ceil(grace))
     return request
 
@@ -109,7 +109,7 @@ class DockerProgram(CommandProgram):
 
     def __init__(self, environment: Mapping[str, str]) -> None:
         super().__init__(environment)
-        self._docker = DockerProcess(_place(environment), self._executor, self.spawn)
+        self._docker = DockerProcess(_read_place(environment), self._executor, self.spawn)
 
     def start(self, task: TaskInfo) -> None:
         self._docker.start(task)
@@ -128,13 +128,13 @@ class DockerProgram(CommandProgram):
         try:
             return await self._docker.container.execute(command, running)
         except EngineAway as error:
-            self.complain(f"Cannot run a check without Docker's engine: {error}")
+            self.log_once(f"Cannot run a check without Docker's engine: {error}")
             return NotTried.NO_ENGINE
 
 
 async def _run_custom_executor(environment: Mapping[str, str]) -> int:
     """Run a framework's executor in its container, and return its exit status."""
-    place = _place(environment)
+    place = _read_place(environment)
     info = decode(ExecutorInfo, environment[CUSTOM_EXECUTOR].encode())
     command = info.command or CommandInfo(shell=False)
     variables = {name: value for name, value in environment.items() if name.startswith(("MESOS_", "LIBPROCESS_"))}
@@ -146,7 +146,7 @@ async def _run_custom_executor(environment: Mapping[str, str]) -> int:
     return os.waitstatus_to_exitcode(ended.status)
 
 
-def _place(environment: Mapping[str, str]) -> ContainerPlace:
+def _read_place(environment: Mapping[str, str]) -> ContainerPlace:
     """Decode the container settings that the agent has put into the environment."""
     return msgspec.json.decode(environment[DOCKER_PLACE], type=ContainerPlace)
 

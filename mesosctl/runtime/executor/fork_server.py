@@ -22,14 +22,14 @@ from typing import NoReturn
 
 import msgspec
 
-from mesosctl.runtime.certificates import read_when_needed
+from mesosctl.runtime.certificates import defer_loading_certificates
 from mesosctl.runtime.executor.program import main as executor_main
 from mesosctl.runtime.executor.warm_up import warm_up
 from mesosctl.runtime.fetcher.plan import PLAN
 from mesosctl.runtime.process.processes import (
     adopt_orphans,
     children_of_self,
-    descendants,
+    find_descendants,
     is_alive,
     sandbox_of,
     signal_all,
@@ -41,9 +41,9 @@ from mesosctl.runtime.process.spawn import (
     Exited,
     Spawned,
     SpawnRequest,
-    enter,
+    apply_preparation,
 )
-from mesosctl.runtime.process.user import become
+from mesosctl.runtime.process.user import become_user
 from mesosctl.runtime.protocol.codec import decode, encode
 from mesosctl.runtime.protocol.executor import Event
 from mesosctl.runtime.sandbox_files import directory_in_sandbox, open_in_sandbox
@@ -54,16 +54,16 @@ COLLECT_AFTER = 10_000
 An executor creates fewer than this before its task runs. A collection would write to memory pages that the forked
 processes share.
 """
-_LIVES = (0, 0)
+_STILL_RUNNING = (0, 0)
 """The result of `waitpid` for a child that is still running."""
-_PASSES = 20
+_KILL_PASSES = 20
 """How often leftover processes are listed and killed. One may fork while the others are being killed."""
 WARM_UP_BEFORE = 4
 """The warm-up runs before the executor with this number is forked.
 
 It only pays off from then on, and many agents, in tests and on small hosts, run just a few executors.
 """
-_LOOKED_AT_BY = (PLAN, KIND, DOCKER_PLACE)
+_VARIABLES_READ_FROM_OS_ENVIRON = (PLAN, KIND, DOCKER_PLACE)
 """If a request has one of these variables, the child needs its environment in `os.environ`.
 
 The command executor does not, because it gets its environment as an argument.
@@ -92,7 +92,7 @@ def main() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the agent handles Ctrl-C
 
     decode(Event, encode(Event()))  # builds the decoder once, for all executors
-    with read_when_needed():
+    with defer_loading_certificates():
         for name in sys.argv[1:]:
             importlib.import_module(name)
     gc.set_threshold(COLLECT_AFTER)
@@ -100,10 +100,10 @@ def main() -> None:
 
     children: dict[int, _Child] = {}
     _serve(agent, children)
-    _outlive(agent, children)
+    _reap_remaining_executors(agent, children)
 
 
-def _outlive(agent: socket.socket, children: dict[int, _Child]) -> None:
+def _reap_remaining_executors(agent: socket.socket, children: dict[int, _Child]) -> None:
     """After the agent has exited, wait for the remaining executors and clean up after each.
 
     stdout and stderr are redirected first, so that this process does not keep the agent's output open.
@@ -156,7 +156,7 @@ def _serve(agent: socket.socket, children: dict[int, _Child]) -> None:
             if pid == 0:
                 _become_executor(request, [agent, wakeup, writer])
             children[pid] = _Child(request.container_id, request.directory, request.command is not None)
-            _tell(agent, Spawned(request.container_id, pid))
+            _send_to_agent(agent, Spawned(request.container_id, pid))
 
 
 def _reap(agent: socket.socket, children: dict[int, _Child]) -> None:
@@ -170,25 +170,27 @@ def _reap(agent: socket.socket, children: dict[int, _Child]) -> None:
         if ended is None:
             return
         if ended.si_pid in children:
-            _kill_rest(ended.si_pid, children)
+            _kill_leftovers(ended.si_pid, children)
         _, status = os.waitpid(ended.si_pid, 0)
         if ended.si_pid in children:
-            _tell(agent, Exited(children.pop(ended.si_pid).container_id, status))
+            _send_to_agent(agent, Exited(children.pop(ended.si_pid).container_id, status))
 
 
-def _kill_rest(executor: int, children: dict[int, _Child]) -> None:
+def _kill_leftovers(executor: int, children: dict[int, _Child]) -> None:
     """Kill the processes that the exited executor with the pid `executor` has left behind.
 
     They are this process's adopted children and their descendants, so only those are searched. Reading all of the
     host's processes for each of hundreds of executors that exit together would take minutes.
     """
-    for _ in range(_PASSES):
-        orphans = [pid for pid in children_of_self().difference(children) if os.waitpid(pid, os.WNOHANG) == _LIVES]
-        leftovers = {*orphans, *descendants(*orphans)}
+    for _ in range(_KILL_PASSES):
+        orphans = [
+            pid for pid in children_of_self().difference(children) if os.waitpid(pid, os.WNOHANG) == _STILL_RUNNING
+        ]
+        leftovers = {*orphans, *find_descendants(*orphans)}
         # If another framework's executor is running, some of the orphans may be its own, and must be spared.
         if leftovers and any(child.is_foreign for pid, child in children.items() if pid != executor):
             leftovers = {pid for pid in leftovers if _belongs_to(pid, executor, children[executor].directory)}
-            leftovers |= descendants(*leftovers)
+            leftovers |= find_descendants(*leftovers)
 
         alive = list(filter(is_alive, leftovers))
         if not alive:
@@ -204,7 +206,7 @@ def _belongs_to(pid: int, executor: int, directory: str) -> bool:
         return False
 
 
-def _tell(agent: socket.socket, message: Spawned | Exited) -> None:
+def _send_to_agent(agent: socket.socket, message: Spawned | Exited) -> None:
     with suppress(OSError):  # the agent is gone, as the next receive will show
         agent.send(msgspec.json.encode(message))
 
@@ -230,14 +232,14 @@ def _become_executor(request: SpawnRequest, inherited: list[socket.socket]) -> N
             file = open_in_sandbox(".", name, os.O_WRONLY | os.O_APPEND)
             os.dup2(file, number)
             os.close(file)
-        enter(request.preparation)
+        apply_preparation(request.preparation)
 
         if request.command:
-            become(request.user)
+            become_user(request.user)
             os.execve(*request.command, request.environment)
 
         # Replace `os.environ` only if necessary: that would add a tenth to the cost of a command executor.
-        if not request.environment.keys().isdisjoint(_LOOKED_AT_BY):
+        if not request.environment.keys().isdisjoint(_VARIABLES_READ_FROM_OS_ENVIRON):
             os.environ.clear()
             os.environ.update(request.environment)
         if PLAN in request.environment:

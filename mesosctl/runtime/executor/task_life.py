@@ -96,7 +96,7 @@ class TaskLife:
         self._exceeded_grace: float | None = None
         """The grace period in seconds, if the command was still running when it ran out."""
 
-        self._update(TaskState.TASK_STARTING)
+        self._report_state(TaskState.TASK_STARTING)
 
     @property
     def is_killed(self) -> bool:
@@ -108,7 +108,7 @@ class TaskLife:
         """The seconds between SIGTERM and SIGKILL, according to the task's own kill policy."""
         return grace_seconds(self.info.kill_policy)
 
-    def started(
+    def on_started(
         self, container_status: ContainerStatus | None = None, data: bytes | None = None, labels: Labels | None = None
     ) -> None:
         """Report TASK_RUNNING now that the command runs, and start the task's time limit and checks.
@@ -122,23 +122,23 @@ class TaskLife:
             self._command.signal(signal.SIGTERM)  # the command could not be signalled before
             return
 
-        self._update(TaskState.TASK_RUNNING, data=data, labels=labels)
+        self._report_state(TaskState.TASK_RUNNING, data=data, labels=labels)
         if self.info.max_completion_time:
             seconds = self.info.max_completion_time.nanoseconds / 1e9
-            self._completion = self._clock.after(seconds, self._time_is_up)
+            self._completion = self._clock.after(seconds, self._kill_overdue_task)
         if self.info.health_check or self.info.check:
             self._checks = self._start_checks()
 
-    def failed(self, problem: str, reason: TaskStatus.Reason = Reason.REASON_COMMAND_EXECUTOR_FAILED) -> None:
+    def on_start_failed(self, problem: str, reason: TaskStatus.Reason = Reason.REASON_COMMAND_EXECUTOR_FAILED) -> None:
         """Report the task's final status after its command could not be started."""
-        self.lost(f"Failed to run the command: {problem}", reason)
+        self.on_lost(f"Failed to run the command: {problem}", reason)
 
-    def lost(self, message: str, reason: TaskStatus.Reason | None = None) -> None:
+    def on_lost(self, message: str, reason: TaskStatus.Reason | None = None) -> None:
         """Report the task's final status when its command is not running and there is no exit status."""
-        self._ended()
-        self._update(TaskState.TASK_KILLED if self.is_killed else TaskState.TASK_FAILED, message, reason)
+        self._mark_ended()
+        self._report_state(TaskState.TASK_KILLED if self.is_killed else TaskState.TASK_FAILED, message, reason)
 
-    def crashed(self, message: str) -> None:
+    def on_executor_crashed(self, message: str) -> None:
         """Send SIGKILL and report a final status at once, because the executor cannot continue.
 
         This does not wait for the command to exit. It does nothing if the task has ended already.
@@ -146,15 +146,15 @@ class TaskLife:
         if self.is_alive:
             with suppress(Exception):  # signalling may be what has failed
                 self._command.signal(signal.SIGKILL)
-            self.lost(message, Reason.REASON_EXECUTOR_TERMINATED)
+            self.on_lost(message, Reason.REASON_EXECUTOR_TERMINATED)
 
-    def exited(self, status: int, message: str | None = None, limitation: TaskStatus.Reason | None = None) -> None:
+    def on_exited(self, status: int, message: str | None = None, limitation: TaskStatus.Reason | None = None) -> None:
         """Report the task's final status after its command has exited.
 
         `status` is the wait status from waitpid(2). `limitation` names the resource limit that the command exceeded, if
         any.
         """
-        self._ended()
+        self._mark_ended()
 
         if self._overdue:
             state, reason = TaskState.TASK_FAILED, Reason.REASON_MAX_COMPLETION_TIME_REACHED
@@ -165,13 +165,13 @@ class TaskLife:
         else:
             state, reason = TaskState.TASK_FAILED if status else TaskState.TASK_FINISHED, None
 
-        message = self._fatal_result or message or f"Command {describe(status)}"
+        message = self._fatal_result or message or f"Command {describe_wait_status(status)}"
         labels = None
         if self._exceeded_grace:
             message += f"; killed after its grace period of {self._exceeded_grace:g} s"
             labels = Labels((Label(KILLED_AFTER, f"{self._exceeded_grace:g}"),))
 
-        self._update(state, message, reason, healthy=False if self._fatal_result else None, labels=labels)
+        self._report_state(state, message, reason, healthy=False if self._fatal_result else None, labels=labels)
 
     def kill(self, grace_seconds: float) -> None:
         """Stop the task with SIGTERM, and with SIGKILL `grace_seconds` later.
@@ -185,7 +185,7 @@ class TaskLife:
             self._killed_at = self._clock.monotonic()
             self._stop_checks()
             if self._has_killing_state and not self._overdue:
-                self._update(TaskState.TASK_KILLING)
+                self._report_state(TaskState.TASK_KILLING)
             if self._running:
                 self._command.signal(signal.SIGTERM)
 
@@ -234,15 +234,15 @@ class TaskLife:
 
     def health_changed(self, healthy: bool | None, cause: str | None, *, must_kill: bool) -> None:
         """Report a result of the health check, and kill the task if the check has failed too often."""
-        self._observe(Reason.REASON_TASK_HEALTH_CHECK_STATUS_UPDATED, healthy=healthy, message=cause)
+        self._report_check_result(Reason.REASON_TASK_HEALTH_CHECK_STATUS_UPDATED, healthy=healthy, message=cause)
         if must_kill:
             self._fatal_result = cause
             self.kill(self.grace_seconds)
 
     def check_changed(self, status: CheckStatusInfo) -> None:
-        self._observe(Reason.REASON_TASK_CHECK_STATUS_UPDATED, check_status=status)
+        self._report_check_result(Reason.REASON_TASK_CHECK_STATUS_UPDATED, check_status=status)
 
-    def _ended(self) -> None:
+    def _mark_ended(self) -> None:
         """Record that the command is gone, and stop the checks and timers."""
         self.is_alive = self._running = False
         self._stop_checks()
@@ -260,12 +260,12 @@ class TaskLife:
         if self._checks:
             self._checks.pause()
 
-    def _time_is_up(self) -> None:
+    def _kill_overdue_task(self) -> None:
         if not self.is_killed:
             self._overdue = True
             self.kill(0)
 
-    def _update(
+    def _report_state(
         self,
         state: TaskState,
         message: str | None = None,
@@ -278,9 +278,9 @@ class TaskLife:
         """Move the task to `state`, and report a new status for it."""
         check_status = None
         if self.info.check:
-            from mesosctl.runtime.executor.checks.machine import empty_status
+            from mesosctl.runtime.executor.checks.machine import make_empty_check_status
 
-            check_status = empty_status(self.info.check)
+            check_status = make_empty_check_status(self.info.check)
 
         self.state = state
         self._last = TaskStatus(
@@ -297,7 +297,9 @@ class TaskLife:
         )
         self._report(self._last)
 
-    def _observe(self, reason: TaskStatus.Reason, **changed_fields: bool | str | CheckStatusInfo | None) -> None:
+    def _report_check_result(
+        self, reason: TaskStatus.Reason, **changed_fields: bool | str | CheckStatusInfo | None
+    ) -> None:
         """Report the last status again with the new result of a check, so that it keeps the results of other checks."""
         self._last = replace(self._last, reason=reason, **changed_fields)
         self._report(self._last)
@@ -310,7 +312,7 @@ def grace_seconds(policy: KillPolicy | None) -> float:
     return DEFAULT_KILL_GRACE_SECONDS
 
 
-def describe(status: int) -> str:
+def describe_wait_status(status: int) -> str:
     """Describe the end of a process in Mesos' words: "exited with status 3", "terminated with signal Killed"."""
     if os.WIFEXITED(status):
         return f"exited with status {os.WEXITSTATUS(status)}"
@@ -354,17 +356,17 @@ class Reports:
         executor_id = self._identity.executor_id
         status = replace(status, executor_id=executor_id, timestamp=self._clock.now(), uuid=new_uuid)
         self._unacknowledged[new_uuid] = update = Call.Update(status)
-        self._send(self._call(Call.Type.UPDATE, update=update))
+        self._send(self._make_call(Call.Type.UPDATE, update=update))
 
-    def acknowledged(self, task_id: str, status_uuid: bytes) -> None:
+    def on_acknowledged(self, task_id: str, status_uuid: bytes) -> None:
         self._known.add(task_id)
         self._unacknowledged.pop(status_uuid, None)
 
-    def unacknowledged(self) -> list[Call]:
+    def make_unacknowledged_calls(self) -> list[Call]:
         """Return an UPDATE call for each status that the agent has not acknowledged."""
-        return [self._call(Call.Type.UPDATE, update=update) for update in self._unacknowledged.values()]
+        return [self._make_call(Call.Type.UPDATE, update=update) for update in self._unacknowledged.values()]
 
-    def subscription(self, tasks: Iterable[TaskInfo]) -> Call:
+    def make_subscribe_call(self, tasks: Iterable[TaskInfo]) -> Call:
         """Return the SUBSCRIBE call, for the first connection or for a reconnection.
 
         `tasks` are all tasks that this executor has received. The call lists those of which no status has been
@@ -373,18 +375,18 @@ class Reports:
         unacknowledged_tasks = tuple(task for task in tasks if task.task_id.value not in self._known)
         self._repeated = frozenset(self._unacknowledged)
         subscribe = Call.Subscribe(unacknowledged_tasks, tuple(self._unacknowledged.values()))
-        return self._call(Call.Type.SUBSCRIBE, subscribe=subscribe)
+        return self._make_call(Call.Type.SUBSCRIBE, subscribe=subscribe)
 
-    def subscribed(self) -> None:
+    def on_subscribed(self) -> None:
         """Resend the statuses that were reported while the SUBSCRIBE call was under way.
 
         They may have reached the agent before it had accepted the subscription.
         """
         for status_uuid, update in self._unacknowledged.items():
             if status_uuid not in self._repeated:
-                self._send(self._call(Call.Type.UPDATE, update=update))
+                self._send(self._make_call(Call.Type.UPDATE, update=update))
 
-    def _call(
+    def _make_call(
         self, type_: Call.Type, subscribe: Call.Subscribe | None = None, update: Call.Update | None = None
     ) -> Call:
         return Call(

@@ -25,7 +25,7 @@ from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState
 
 TIMES = 10
 """How many executors are run. Python 3.11 optimizes a function after eight calls."""
-_PATIENCE_SECONDS = 5.0
+_TIMEOUT_SECONDS = 5.0
 _ENVIRONMENT = {
     "MESOS_AGENT_ENDPOINT": "127.0.0.1:0",
     "MESOS_FRAMEWORK_ID": "a",
@@ -46,13 +46,13 @@ def warm_up() -> None:
     """
     with suppress(Exception):
         for _ in range(TIMES):
-            asyncio.run(run_one())
+            asyncio.run(run_one_executor())
 
 
-async def run_one() -> list[TaskState | None]:
+async def run_one_executor() -> list[TaskState | None]:
     """Run one executor until its trivial task has exited, and return the states that it reported for the task."""
-    agent = _Agent("", 0)
-    async with asyncio.timeout(_PATIENCE_SECONDS):
+    agent = _FakeAgent("", 0)
+    async with asyncio.timeout(_TIMEOUT_SECONDS):
         await CommandProgram(_ENVIRONMENT, agent).run()
     for task in agent.serving:
         task.cancel()
@@ -60,7 +60,7 @@ async def run_one() -> list[TaskState | None]:
     return agent.states
 
 
-class _Agent(AgentEndpoint, frozen=True):
+class _FakeAgent(AgentEndpoint, frozen=True):
     """An agent behind a socket pair that launches one task on an executor, and acknowledges the task's statuses."""
 
     serving: list[asyncio.Task[None]] = msgspec.field(default_factory=list)
@@ -91,7 +91,7 @@ class _Agent(AgentEndpoint, frozen=True):
                     writer.write(b"HTTP/1.1 202 Accepted\r\nContent-Length: 0\r\n\r\n")
                     status = call.update.status
                     self.states.append(status.state)
-                    self._tell(
+                    self._send_event(
                         Event(
                             type=Event.Type.ACKNOWLEDGED,
                             acknowledged=Event.Acknowledged(status.task_id, status.uuid or b""),
@@ -100,10 +100,10 @@ class _Agent(AgentEndpoint, frozen=True):
                 else:
                     writer.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
                     self.streams.append(writer)
-                    self._tell(Event(type=Event.Type.SUBSCRIBED, subscribed=_SUBSCRIBED))
-                    self._tell(Event(type=Event.Type.LAUNCH, launch=Event.Launch(_TASK)))
+                    self._send_event(Event(type=Event.Type.SUBSCRIBED, subscribed=_SUBSCRIBED))
+                    self._send_event(Event(type=Event.Type.LAUNCH, launch=Event.Launch(_TASK)))
 
-    def _tell(self, event: Event) -> None:
+    def _send_event(self, event: Event) -> None:
         """Send an event to the executor, as one chunk of the response to its SUBSCRIBE call."""
         record = frame(encode(event))
         self.streams[0].write(b"%x\r\n%b\r\n" % (len(record), record))

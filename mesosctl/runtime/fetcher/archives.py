@@ -23,8 +23,16 @@ from typing import IO
 from mesosctl.runtime.fetcher.plan import FetchError
 from mesosctl.runtime.fetcher.tree import SandboxTree
 
-_TAR = (".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tbz2", ".tar.xz", ".txz")
-_BROKEN = (tarfile.TarError, zipfile.BadZipFile, zlib.error, lzma.LZMAError, EOFError, RuntimeError, OverflowError)
+_TAR_SUFFIXES = (".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tbz2", ".tar.xz", ".txz")
+_BROKEN_ARCHIVE_ERRORS = (
+    tarfile.TarError,
+    zipfile.BadZipFile,
+    zlib.error,
+    lzma.LZMAError,
+    EOFError,
+    RuntimeError,
+    OverflowError,
+)
 _ZIP_UTF8 = 0x800
 """The bit in a zip member's flags that marks its name as UTF-8."""
 _ZIP_TIMESTAMP = 0x5455
@@ -34,7 +42,7 @@ _ZIP_FROM_DOS = 0
 
 
 def is_archive(name: str) -> bool:
-    return name.endswith((*_TAR, ".zip", ".gz"))
+    return name.endswith((*_TAR_SUFFIXES, ".zip", ".gz"))
 
 
 def extract(archive: IO[bytes], name: str, tree: SandboxTree) -> None:
@@ -43,14 +51,17 @@ def extract(archive: IO[bytes], name: str, tree: SandboxTree) -> None:
     Raises FetchError if the archive is broken, or contains a path outside the sandbox.
     """
     try:
-        if name.endswith(_TAR):
+        if name.endswith(_TAR_SUFFIXES):
             _extract_tar(archive, tree)
         elif name.endswith(".zip"):
             _extract_zip(archive, tree)
         else:
-            with gzip.GzipFile(fileobj=archive, mode="rb") as packed, tree.file(name.removesuffix(".gz")) as file:
+            with (
+                gzip.GzipFile(fileobj=archive, mode="rb") as packed,
+                tree.create_file(name.removesuffix(".gz")) as file,
+            ):
                 shutil.copyfileobj(packed, file)
-    except (FetchError, OSError, ValueError, *_BROKEN) as error:
+    except (FetchError, OSError, ValueError, *_BROKEN_ARCHIVE_ERRORS) as error:
         raise FetchError(f"Failed to extract '{name}': {error}") from None
 
 
@@ -58,13 +69,13 @@ def _extract_tar(archive: IO[bytes], tree: SandboxTree) -> None:
     with tarfile.open(fileobj=archive) as tar:
         for member in tar:
             if member.isdir():
-                tree.directory(member.name, member.mode, member.mtime)
+                tree.create_directory(member.name, member.mode, member.mtime)
             elif member.issym():
-                tree.symbolic_link(member.name, member.linkname)
+                tree.create_symbolic_link(member.name, member.linkname)
             elif member.islnk():
-                tree.hard_link(member.name, member.linkname)
+                tree.create_hard_link(member.name, member.linkname)
             elif member.isfile() and (content := tar.extractfile(member)):
-                with tree.file(member.name, member.mode, member.mtime) as file:
+                with tree.create_file(member.name, member.mode, member.mtime) as file:
                     shutil.copyfileobj(content, file)
             else:
                 raise FetchError(f"'{member.name}' is not a file, directory or link")
@@ -74,17 +85,20 @@ def _extract_zip(archive: IO[bytes], tree: SandboxTree) -> None:
     """Unpack a zip file. Members without Unix permissions get 755 (directories) or 644 (files)."""
     with zipfile.ZipFile(archive) as packed:
         for member in packed.infolist():
-            name, mode = _zip_name(member), member.external_attr >> 16
+            name, mode = _decode_zip_name(member), member.external_attr >> 16
             if name.endswith("/"):
-                tree.directory(name, mode & 0o777 or 0o755, _zip_time(member))
+                tree.create_directory(name, mode & 0o777 or 0o755, _read_zip_time(member))
             elif stat.S_ISLNK(mode):
-                tree.symbolic_link(name, os.fsdecode(packed.read(member)))
+                tree.create_symbolic_link(name, os.fsdecode(packed.read(member)))
             else:
-                with packed.open(member) as content, tree.file(name, mode & 0o777 or 0o644, _zip_time(member)) as file:
+                with (
+                    packed.open(member) as content,
+                    tree.create_file(name, mode & 0o777 or 0o644, _read_zip_time(member)) as file,
+                ):
                     shutil.copyfileobj(content, file)
 
 
-def _zip_name(member: zipfile.ZipInfo) -> str:
+def _decode_zip_name(member: zipfile.ZipInfo) -> str:
     """Return the path of a zip member, with forward slashes.
 
     A name that is not marked as UTF-8 should be in code page 437. Many programs write UTF-8 without the mark, however,
@@ -97,7 +111,7 @@ def _zip_name(member: zipfile.ZipInfo) -> str:
     return name.replace("\\", "/") if member.create_system == _ZIP_FROM_DOS else name
 
 
-def _zip_time(member: zipfile.ZipInfo) -> float:
+def _read_zip_time(member: zipfile.ZipInfo) -> float:
     """Return the modification time of a zip member, in seconds since the epoch.
 
     The extended timestamp is preferred, because the standard field holds a local time without a time zone.

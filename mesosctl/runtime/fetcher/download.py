@@ -20,8 +20,8 @@ from mesosctl.runtime.secret_values import split_login, without_login
 from mesosctl.shared import client_tls
 
 _CHUNK_BYTES = 1 << 18
-_REMOTE = ("http", "https", "ftp")
-_PORTS = {"http": 80, "https": 443}
+_REMOTE_SCHEMES = ("http", "https", "ftp")
+_DEFAULT_PORTS = {"http": 80, "https": 443}
 _UNESCAPED = "%/:?#[]@!$&'()*+,;=|{}^`\"<>\\"
 """The punctuation that is not percent-encoded. All printable ASCII is sent as written, because a signed URL must not
 change.
@@ -35,22 +35,22 @@ def download(uri: str, file: IO[bytes], stall_seconds: float, frameworks_home: s
     A download is aborted when no data arrives for `stall_seconds`. A relative path is looked up in the directory
     `frameworks_home`.
     """
-    redacted_uri, proxy_recorder = without_login(uri), _Route()
+    redacted_uri, proxy_recorder = without_login(uri), _ProxyRecorder()
     try:
         scheme = urlsplit(redacted_uri).scheme if "://" in redacted_uri else ""
-        if scheme in _REMOTE:
-            _get(uri, file, stall_seconds, proxy_recorder)
+        if scheme in _REMOTE_SCHEMES:
+            _download_remote(uri, file, stall_seconds, proxy_recorder)
         elif scheme in ("", "file"):
-            with open(_local(redacted_uri, scheme, frameworks_home), "rb") as source:
+            with open(_resolve_local_path(redacted_uri, scheme, frameworks_home), "rb") as source:
                 shutil.copyfileobj(source, file, _CHUNK_BYTES)
         else:
             raise FetchError(f"Failed to fetch '{redacted_uri}': URIs of the scheme '{scheme}' are not supported")
     except (OSError, http.client.HTTPException, ValueError) as error:
         proxy_note = f" (through the proxy {proxy_recorder.proxy})" if proxy_recorder.proxy else ""
-        raise FetchError(f"Failed to fetch '{redacted_uri}': {_reason(error)}{proxy_note}") from None
+        raise FetchError(f"Failed to fetch '{redacted_uri}': {_describe_error(error)}{proxy_note}") from None
 
 
-def _local(uri: str, scheme: str, frameworks_home: str) -> str:
+def _resolve_local_path(uri: str, scheme: str, frameworks_home: str) -> str:
     """Return the path of the local file that a file: URI, an absolute path or a relative path refers to."""
     if scheme:
         parts = urlsplit(uri)
@@ -68,24 +68,24 @@ def _local(uri: str, scheme: str, frameworks_home: str) -> str:
     return os.path.join(frameworks_home, uri)
 
 
-def _get(uri: str, file: IO[bytes], stall_seconds: float, proxy_recorder: _Route) -> None:
+def _download_remote(uri: str, file: IO[bytes], stall_seconds: float, proxy_recorder: _ProxyRecorder) -> None:
     """Download an http, https or ftp URI into `file`. Raises ValueError if the size differs from the announced one."""
     # Build a new opener, because urllib's shared one keeps the proxies that it found first.
-    opener = urllib.request.build_opener(_Redirects, _Https, proxy_recorder)
-    with opener.open(_request(uri), timeout=stall_seconds) as response:
+    opener = urllib.request.build_opener(_RedirectHandler, _HttpsHandler, proxy_recorder)
+    with opener.open(_build_request(uri), timeout=stall_seconds) as response:
         expected_size = response.headers.get("Content-Length")
         shutil.copyfileobj(response, file, _CHUNK_BYTES)
         if expected_size is not None and file.tell() != int(expected_size):
             raise ValueError(f"the download ended after {file.tell()} of {expected_size} bytes")
 
 
-class _Https(urllib.request.HTTPSHandler):
+class _HttpsHandler(urllib.request.HTTPSHandler):
     def https_open(self, req: urllib.request.Request) -> http.client.HTTPResponse:
         # Loading the system's CA certificates takes time, so it is done here, and not for downloads over plain http.
         return self.do_open(http.client.HTTPSConnection, req, context=client_tls.create_context())
 
 
-class _Route(urllib.request.BaseHandler):
+class _ProxyRecorder(urllib.request.BaseHandler):
     """A urllib handler that only records the proxy of the latest request, for error messages.
 
     After a redirect, that may be another proxy than the one of the first request.
@@ -101,7 +101,7 @@ class _Route(urllib.request.BaseHandler):
         self.proxy = "" if is_direct else address.rpartition("@")[2].rpartition("://")[2].rstrip("/")
 
 
-def _request(uri: str) -> urllib.request.Request:
+def _build_request(uri: str) -> urllib.request.Request:
     """Build the request for a URI, which may contain credentials, spaces or non-ASCII characters."""
     address, credentials = split_login(uri)
     parts = urlsplit(address)
@@ -120,7 +120,7 @@ def _request(uri: str) -> urllib.request.Request:
     return request
 
 
-class _Redirects(urllib.request.HTTPRedirectHandler):
+class _RedirectHandler(urllib.request.HTTPRedirectHandler):
     """Follows redirects, and sends the credentials again only if the redirect stays on the same server."""
 
     def redirect_request(self, req: urllib.request.Request, *arguments: Any, **named: Any) -> Any:
@@ -128,7 +128,7 @@ class _Redirects(urllib.request.HTTPRedirectHandler):
         if standard_request is None:
             return None
 
-        next_request = _request(standard_request.full_url)
+        next_request = _build_request(standard_request.full_url)
         authorization = req.get_header(_AUTHORIZATION)
         if (
             authorization
@@ -145,11 +145,11 @@ def _is_same_server(before: str, after: str) -> bool:
     A change from http to https on the default ports also counts as the same server.
     """
     old, new = urlsplit(before), urlsplit(after)
-    services = [(url.scheme, url.port or _PORTS.get(url.scheme)) for url in (old, new)]
+    services = [(url.scheme, url.port or _DEFAULT_PORTS.get(url.scheme)) for url in (old, new)]
     return old.hostname == new.hostname and (services[0] == services[1] or services == [("http", 80), ("https", 443)])
 
 
-def _reason(error: Exception) -> str:
+def _describe_error(error: Exception) -> str:
     if isinstance(error, urllib.error.HTTPError):
         return f"HTTP status {error.code} {error.reason}"
     if isinstance(error, urllib.error.URLError):

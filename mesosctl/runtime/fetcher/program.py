@@ -18,7 +18,7 @@ from mesosctl.runtime.fetcher.archives import extract, is_archive
 from mesosctl.runtime.fetcher.download import download
 from mesosctl.runtime.fetcher.plan import PLAN, FetchError, Item, Plan, basename
 from mesosctl.runtime.fetcher.tree import SandboxTree
-from mesosctl.runtime.process.user import become
+from mesosctl.runtime.process.user import become_user
 from mesosctl.runtime.secret_values import without_login
 from mesosctl.runtime.url_credentials import without_url_credentials
 
@@ -32,12 +32,12 @@ def fetch(plan: Plan) -> None:
     """Fetch all items of a plan into its directory. Raises FetchError or OSError at the first one that fails."""
     tree = SandboxTree(plan.directory)
     for item in plan.items:
-        _say(f"Fetching URI '{without_login(item.uri)}'")
-        _fetch(item, plan, tree)
+        _log(f"Fetching URI '{without_login(item.uri)}'")
+        _fetch_item(item, plan, tree)
     tree.finish()
 
 
-def _fetch(item: Item, plan: Plan, tree: SandboxTree) -> None:
+def _fetch_item(item: Item, plan: Plan, tree: SandboxTree) -> None:
     """Download one URI or copy it from the cache, and unpack it if it is an archive that should be extracted.
 
     A cached archive is unpacked straight from the cache, without a copy in the sandbox.
@@ -46,22 +46,22 @@ def _fetch(item: Item, plan: Plan, tree: SandboxTree) -> None:
     must_unpack = item.extract and not item.executable and is_archive(name)
 
     if item.cached is None or not must_unpack:
-        with tree.file(name, 0o755 if item.executable else 0o644, into_volumes=True) as file:
+        with tree.create_file(name, 0o755 if item.executable else 0o644, into_volumes=True) as file:
             if item.cached is None:
                 download(item.uri, file, plan.stall_seconds, plan.frameworks_home)
-                _say(f"Fetched '{without_login(item.uri)}' to '{name}'")
+                _log(f"Fetched '{without_login(item.uri)}' to '{name}'")
             else:
                 with open(item.cached, "rb") as cached_file:
                     shutil.copyfileobj(cached_file, file)
-                _say(f"Copied '{without_login(item.uri)}' from the cache to '{name}'")
+                _log(f"Copied '{without_login(item.uri)}' from the cache to '{name}'")
 
     if must_unpack:
         with open(item.cached or os.path.join(plan.directory, name), "rb") as archive:
             extract(archive, os.path.basename(name), tree)
-        _say(f"Extracted '{name}'")
+        _log(f"Extracted '{name}'")
 
 
-def _say(text: str) -> None:
+def _log(text: str) -> None:
     """Write a line to standard error, without the credentials of any URL in it."""
     sys.stderr.write(f"{without_url_credentials(text)}\n")
     sys.stderr.flush()
@@ -77,9 +77,9 @@ def main(environment: Mapping[str, str]) -> None:
         importlib.import_module(module)
 
     try:
-        become(plan.user)
+        become_user(plan.user)
         os.umask(0o022)
         fetch(plan)
     except (FetchError, OSError, LookupError) as error:
-        _say(str(error))
+        _log(str(error))
         sys.exit(1)

@@ -16,7 +16,7 @@ from typing import IO
 
 from mesosctl.runtime.fetcher.plan import FetchError
 
-_MOST_LINKS = 40
+_MAX_LINKS_FOLLOWED = 40
 _OUTPUTS = ("stdout", "stderr")
 """The task's log files. The agent opens them after the fetch, so they must not become links or directories."""
 
@@ -44,15 +44,15 @@ class SandboxTree:
         """
 
     @contextmanager
-    def file(
+    def create_file(
         self, name: str, mode: int = 0o644, time: float | None = None, *, into_volumes: bool = False
     ) -> Iterator[IO[bytes]]:
         """Create a file, and yield it open for writing. The file is deleted again if the `with` block fails.
 
         With `into_volumes`, the path may lead into one of the task's volumes.
         """
-        path = self._place(name, into_volumes=into_volumes)
-        self._clear(path, name)
+        path = self._prepare_path(name, into_volumes=into_volumes)
+        self._remove_existing(path, name)
 
         with open(path, "xb") as file:
             try:
@@ -66,30 +66,30 @@ class SandboxTree:
             if time is not None:
                 os.utime(file.fileno(), (time, time))
 
-    def directory(self, name: str, mode: int, time: float) -> None:
+    def create_directory(self, name: str, mode: int, time: float) -> None:
         """Create a directory unless it exists. Its mode and time are set later, by `finish`."""
         if not name.startswith("/") and os.path.normpath(name) == ".":
             return  # the sandbox keeps its mode
 
-        path = self._place(name, is_file=False)
+        path = self._prepare_path(name, is_file=False)
         if os.path.islink(path) or not os.path.isdir(path):
-            self._clear(path, name)
+            self._remove_existing(path, name)
             os.mkdir(path)
         self._directories[path] = mode & 0o777, time
 
-    def symbolic_link(self, name: str, target: str) -> None:
-        path = self._place(name, is_file=False)
-        self._clear(path, name)
+    def create_symbolic_link(self, name: str, target: str) -> None:
+        path = self._prepare_path(name, is_file=False)
+        self._remove_existing(path, name)
         os.symlink(target, path)
-        self._made_link(path)
+        self._record_link(path)
 
-    def hard_link(self, name: str, existing: str) -> None:
-        source, path = self._place(existing), self._place(name, is_file=False)
+    def create_hard_link(self, name: str, existing: str) -> None:
+        source, path = self._prepare_path(existing), self._prepare_path(name, is_file=False)
         if source != path:
-            self._clear(path, name)
+            self._remove_existing(path, name)
             os.link(source, path, follow_symlinks=False)
             if os.path.islink(path):
-                self._made_link(path)
+                self._record_link(path)
 
     def finish(self) -> None:
         """Set the modes and times of the directories, once all entries have been written."""
@@ -99,21 +99,21 @@ class SandboxTree:
                 os.utime(path, (time, time))
                 os.chmod(path, mode)
 
-    def _made_link(self, path: str) -> None:
+    def _record_link(self, path: str) -> None:
         self._links.add(path)
         self._parents.clear()
 
-    def _place(self, name: str, *, is_file: bool = True, into_volumes: bool = False) -> str:
+    def _prepare_path(self, name: str, *, is_file: bool = True, into_volumes: bool = False) -> str:
         """Validate the name of an entry, create the directories above it, and return its path."""
         parts = [part for part in name.split("/") if part not in ("", ".")]
         if name.startswith("/") or not parts or ".." in parts:
-            raise _leads_out(name)
+            raise _make_escape_error(name)
 
         base_name = parts.pop()
         parent_name = "/".join(parts)
         parent = self._parents.get(parent_name)
         if parent is None:
-            parent = self._resolve(parts, name, into_volumes=into_volumes)
+            parent = self._resolve_directory(parts, name, into_volumes=into_volumes)
             os.makedirs(parent, exist_ok=True)
             if not into_volumes:
                 self._parents[parent_name] = parent
@@ -122,7 +122,7 @@ class SandboxTree:
             raise FetchError(f"'{name}' would replace the task's output")
         return os.path.join(parent, base_name)
 
-    def _resolve(self, parts: list[str], name: str, *, into_volumes: bool) -> str:
+    def _resolve_directory(self, parts: list[str], name: str, *, into_volumes: bool) -> str:
         """Follow the symbolic links in a directory's path, and return the resulting path.
 
         `parts` are the components of the path, and `name` is the entry to mention in errors. Raises FetchError if the
@@ -139,7 +139,7 @@ class SandboxTree:
             path = os.path.join(self._root, *resolved, part)
             if part == "..":
                 if not resolved:
-                    raise _leads_out(name)
+                    raise _make_escape_error(name)
                 resolved.pop()
             elif not os.path.islink(path):
                 resolved.append(part)
@@ -149,15 +149,15 @@ class SandboxTree:
             else:
                 target = os.readlink(path)
                 links_followed += 1
-                if target.startswith("/") or links_followed > _MOST_LINKS:
-                    raise _leads_out(name)
+                if target.startswith("/") or links_followed > _MAX_LINKS_FOLLOWED:
+                    raise _make_escape_error(name)
                 remaining_parts += [
                     component for component in reversed(target.split("/")) if component not in ("", ".")
                 ]
 
         return os.path.join(self._root, *resolved)
 
-    def _clear(self, path: str, name: str) -> None:
+    def _remove_existing(self, path: str, name: str) -> None:
         """Remove whatever an earlier download or archive has put at `path`.
 
         A directory is removed only if it is empty, and the link to a volume is never removed.
@@ -177,5 +177,5 @@ class SandboxTree:
             self._parents.clear()
 
 
-def _leads_out(name: str) -> FetchError:
+def _make_escape_error(name: str) -> FetchError:
     return FetchError(f"'{name}' leads out of the sandbox")

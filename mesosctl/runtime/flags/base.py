@@ -55,7 +55,7 @@ class IgnoredFlag(msgspec.Struct, frozen=True):
     default: str | None = None
     """The value that `/flags` shows by default. Setting the flag to this value causes no warning."""
 
-    def warning(self, subject: str) -> str:
+    def format_warning(self, subject: str) -> str:
         return f"{subject} {'has no effect' if self.is_harmless else 'is not supported'}: {self.reason}"
 
 
@@ -85,7 +85,7 @@ class Style(Protocol):
     Mesos and Marathon each have their own.
     """
 
-    def given(
+    def collect_given_flags(
         self, declared: Mapping[str, Declaration], arguments: Sequence[str], environment: Mapping[str, str]
     ) -> tuple[dict[str, str], list[str]]:
         """Return the unparsed value of each flag that was set, by name, and a list of warnings.
@@ -97,10 +97,10 @@ class Style(Protocol):
     def read(self, declaration: Declaration, text: str) -> Any:
         """Parse the text of a flag into its value. Raises FlagError if the text is not valid."""
 
-    def missing(self, name: str) -> str:
+    def describe_missing_flag(self, name: str) -> str:
         """Return the message about a missing required flag."""
 
-    def switch(self, name: str) -> str:
+    def format_switch(self, name: str) -> str:
         """Return the ways in which a boolean flag can be written, for `--help`."""
 
 
@@ -186,7 +186,7 @@ class Flags:
             for name, ignored in cls.ACCEPTED.items()
         }
 
-    def shown(self) -> dict[str, str]:
+    def format_values(self) -> dict[str, str]:
         """Return all flags that have a value, by name, formatted for the `/flags` endpoint. Secrets are hidden."""
         values = dict(self.accepted)
         for name, declaration in self.declarations().items():
@@ -208,10 +208,10 @@ def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str
     style = flags.STYLE
     declared = flags.declarations() | flags.accepted_declarations()
     by_former_name = {name: declared[current_name] for name, current_name in flags.OLDER.items()}
-    given, warnings = style.given(declared | by_former_name, arguments, environment)
+    given, warnings = style.collect_given_flags(declared | by_former_name, arguments, environment)
 
     warnings += [
-        ignored.warning(f"Flag '{name}'")
+        ignored.format_warning(f"Flag '{name}'")
         for name, ignored in sorted(flags.ACCEPTED.items())
         if given.get(name, ignored.default) != ignored.default
     ]
@@ -221,7 +221,7 @@ def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str
     for name, declaration in declared.items():
         text = given.get(name, declaration.default)
         if text is None and declaration.required:
-            raise FlagError(style.missing(name))
+            raise FlagError(style.describe_missing_flag(name))
         value = None if text is None else style.read(declaration, text)
         if name not in flags.ACCEPTED:
             values[name] = value
@@ -231,7 +231,9 @@ def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str
     for name, ignored_values in flags.ACCEPTED_VALUES.items():
         listed = (part.strip() for part in (values[name] or "").split(","))
         warnings += [
-            ignored_values[item].warning(f"'{item}' in flag '{name}'") for item in listed if item in ignored_values
+            ignored_values[item].format_warning(f"'{item}' in flag '{name}'")
+            for item in listed
+            if item in ignored_values
         ]
 
     return flags(accepted, values, frozenset(given)), warnings
@@ -241,21 +243,21 @@ _COLUMN = 44
 """The column in which the help texts begin."""
 
 
-def usage(flags: type[Flags], program: str) -> str:
+def format_usage(flags: type[Flags], program: str) -> str:
     """Return the text of `--help`, which lists all flags with their help texts and defaults."""
     lines = [f"Usage: {program} [options]", ""]
     for _, declaration in sorted(flags.declarations().items()):
-        lines += _lines(declaration, flags.STYLE)
+        lines += _format_help_lines(declaration, flags.STYLE)
     if flags.ACCEPTED:
         names = ", ".join(sorted(flags.ACCEPTED))
         lines += ["", *textwrap.wrap(f"Accepted, without effect: {names}", 110)]
     return "\n".join(lines) + "\n"
 
 
-def _lines(declaration: Declaration, style: Style) -> Iterator[str]:
+def _format_help_lines(declaration: Declaration, style: Style) -> Iterator[str]:
     """Yield the lines of `--help` for one flag. A name that is too long for its column gets a line of its own."""
     name = declaration.name
-    name = f"  {style.switch(name)}" if declaration.kind.is_switch else f"  --{name}=VALUE"
+    name = f"  {style.format_switch(name)}" if declaration.kind.is_switch else f"  --{name}=VALUE"
 
     note = " (required)" if declaration.required else ""
     if declaration.default is not None:

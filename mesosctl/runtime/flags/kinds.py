@@ -60,7 +60,7 @@ def parse_duration(text: str) -> float:
 
 def format_duration(seconds: float) -> str:
     """Write a duration in the largest unit that gives a whole number: 600 is "10mins", 90 is "90secs"."""
-    return _in_units(round(seconds * 1e9), _DURATION_UNITS, "ns")
+    return _format_in_largest_unit(round(seconds * 1e9), _DURATION_UNITS, "ns")
 
 
 def parse_size(text: str) -> int:
@@ -77,7 +77,7 @@ def parse_size(text: str) -> int:
 
 def format_size(size: int) -> str:
     """Write a size in the largest unit that gives a whole number."""
-    return _in_units(size, _SIZE_UNITS, "B")
+    return _format_in_largest_unit(size, _SIZE_UNITS, "B")
 
 
 def parse_rate(text: str) -> float:
@@ -97,7 +97,7 @@ def parse_percentage(text: str) -> float:
     return float(match[1]) / 100
 
 
-def _in_units(amount: int, units: dict[str, int], smallest: str) -> str:
+def _format_in_largest_unit(amount: int, units: dict[str, int], smallest: str) -> str:
     """Format `amount` in the first of `units` that divides it. Zero is written with the unit `smallest`."""
     for unit, unit_size in units.items():
         if amount and amount % unit_size == 0:

@@ -38,11 +38,11 @@ _DISABLE = "disable_"
 class MarathonStyle:
     """Marathon's syntax for flags, and its error messages. This implements `base.Style`."""
 
-    def given(
+    def collect_given_flags(
         self, declared: Mapping[str, Declaration], arguments: Sequence[str], environment: Mapping[str, str]
     ) -> tuple[dict[str, str], list[str]]:
-        given = dict(_from_environment(declared, environment))
-        for name, value in _from_arguments(declared, arguments):
+        given = dict(_parse_environment(declared, environment))
+        for name, value in _parse_arguments(declared, arguments):
             if name in given:
                 raise FlagError(f"Flag '{name}' is given more than once")
             given[name] = value
@@ -54,14 +54,16 @@ class MarathonStyle:
         except ValueError as error:
             raise FlagError(f"Flag '{declaration.name}': {error}") from None
 
-    def missing(self, name: str) -> str:
+    def describe_missing_flag(self, name: str) -> str:
         return f"Required flag '{name}' is not given"
 
-    def switch(self, name: str) -> str:
+    def format_switch(self, name: str) -> str:
         return f"--{name}, --{_DISABLE}{name}"
 
 
-def _from_environment(declared: Mapping[str, Declaration], environment: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+def _parse_environment(
+    declared: Mapping[str, Declaration], environment: Mapping[str, str]
+) -> Iterator[tuple[str, str]]:
     """Yield the name and the unparsed value of each flag that a MARATHON_ variable sets. Raises FlagError."""
     seen_names: set[str] = set()
     by_lowercase_name = {name.lower(): declaration for name, declaration in declared.items()}
@@ -70,7 +72,7 @@ def _from_environment(declared: Mapping[str, Declaration], environment: Mapping[
         if not variable.startswith(ENVIRONMENT_PREFIX) or variable.startswith(_FOREIGN_PREFIX):
             continue
 
-        name, value = _switched(by_lowercase_name, variable.removeprefix(ENVIRONMENT_PREFIX).lower(), variable)
+        name, value = _look_up_flag(by_lowercase_name, variable.removeprefix(ENVIRONMENT_PREFIX).lower(), variable)
         declaration = declared[name]
         if value is None:
             value = text or ("true" if declaration.kind.is_switch else None)
@@ -83,7 +85,7 @@ def _from_environment(declared: Mapping[str, Declaration], environment: Mapping[
         yield name, value
 
 
-def _from_arguments(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> Iterator[tuple[str, str]]:
+def _parse_arguments(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> Iterator[tuple[str, str]]:
     """Yield the name and the unparsed value of each flag on the command line. Raises FlagError."""
     remaining = iter(arguments)
     for argument in remaining:
@@ -91,7 +93,7 @@ def _from_arguments(declared: Mapping[str, Declaration], arguments: Sequence[str
             raise FlagError(f"Unexpected argument '{argument}': flags are written --name value")
 
         written_name, equals, text = argument.removeprefix("--").partition("=")
-        name, value = _switched(declared, written_name, f"--{written_name}")
+        name, value = _look_up_flag(declared, written_name, f"--{written_name}")
         if equals and value is not None:
             raise FlagError(f"--{written_name} takes no value")
 
@@ -106,7 +108,7 @@ def _from_arguments(declared: Mapping[str, Declaration], arguments: Sequence[str
         yield name, value
 
 
-def _switched(declared: Mapping[str, Declaration], written_name: str, where: str) -> tuple[str, str | None]:
+def _look_up_flag(declared: Mapping[str, Declaration], written_name: str, where: str) -> tuple[str, str | None]:
     """Return the declared name of a flag, and the value that its spelling implies.
 
     That value is "false" for `disable_NAME`, and None otherwise. Raises FlagError for an unknown flag, and mentions

@@ -13,7 +13,7 @@ from typing import Any
 
 from mesosctl.runtime.flags.base import Declaration, FlagError, Flags, flag, harmless, optional, unsupported
 from mesosctl.runtime.flags.kinds import PATH, SWITCH, TEXT
-from mesosctl.runtime.server_address import ServerAddress, resolve
+from mesosctl.runtime.server_address import ServerAddress, resolve_server_address
 
 ENVIRONMENT_PREFIX = "MESOS_"
 
@@ -32,30 +32,30 @@ ACCEPTED_BY_BOTH = {
 class MesosStyle:
     """Mesos' syntax for flags, and its error messages. This implements `base.Style`."""
 
-    def given(
+    def collect_given_flags(
         self, declared: Mapping[str, Declaration], arguments: Sequence[str], environment: Mapping[str, str]
     ) -> tuple[dict[str, str], list[str]]:
-        given, warnings = _from_environment(declared, environment)
-        return given | _from_arguments(declared, arguments), warnings
+        given, warnings = _parse_environment(declared, environment)
+        return given | _parse_arguments(declared, arguments), warnings
 
     def read(self, declaration: Declaration, text: str) -> Any:
         try:
             if declaration.kind.from_file and text.startswith("file://"):
-                text = _file(text.removeprefix("file://"))
+                text = _read_value_file(text.removeprefix("file://"))
             return declaration.kind.read(text)
         except ValueError as error:
             raise FlagError(
                 f"Failed to load flag '{declaration.name}': Failed to load value '{text}': {error}"
             ) from None
 
-    def missing(self, name: str) -> str:
+    def describe_missing_flag(self, name: str) -> str:
         return f"Flag '{name}' is required, but it was not provided"
 
-    def switch(self, name: str) -> str:
+    def format_switch(self, name: str) -> str:
         return f"--[no-]{name}"
 
 
-def _from_environment(
+def _parse_environment(
     declared: Mapping[str, Declaration], environment: Mapping[str, str]
 ) -> tuple[dict[str, str], list[str]]:
     """Return the unparsed values of the flags that MESOS_ variables set, and a warning for each unknown variable."""
@@ -72,18 +72,18 @@ def _from_environment(
     return given, warnings
 
 
-def _from_arguments(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> dict[str, str]:
+def _parse_arguments(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> dict[str, str]:
     """Return the unparsed values of the flags on the command line, by name. Raises FlagError."""
     given: dict[str, str] = {}
-    for written_name, text in _split(declared, arguments):
-        name, negated = _known(declared, written_name)
+    for written_name, text in _split_arguments(declared, arguments):
+        name, negated = _look_up_flag(declared, written_name)
         if name in given:
             raise FlagError(f"Failed to load duplicate flag '{name}'")
-        given[name] = _switch_text(declared[name], text, negated)
+        given[name] = _resolve_value_text(declared[name], text, negated)
     return given
 
 
-def _split(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> Iterator[tuple[str, str | None]]:
+def _split_arguments(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> Iterator[tuple[str, str | None]]:
     """Yield each flag's name as it was written, in lower case, and its value or None. Stops at `--`.
 
     A flag without `=` takes the next argument as its value, unless it is a switch or that argument begins with `--`.
@@ -108,7 +108,7 @@ def _split(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> Ite
             yield name, None
 
 
-def _known(declared: Mapping[str, Declaration], written_name: str) -> tuple[str, bool]:
+def _look_up_flag(declared: Mapping[str, Declaration], written_name: str) -> tuple[str, bool]:
     """Return the declared name of a flag, and whether it was written with the prefix `no-`. Raises FlagError."""
     if written_name in declared:
         return declared[written_name].name, False
@@ -118,7 +118,7 @@ def _known(declared: Mapping[str, Declaration], written_name: str) -> tuple[str,
     return declared[plain_name].name, True
 
 
-def _switch_text(declaration: Declaration, text: str | None, negated: bool) -> str:
+def _resolve_value_text(declaration: Declaration, text: str | None, negated: bool) -> str:
     """Return the unparsed value of a flag: `text`, or "true" for a bare `--name`, or "false" for `--no-name`.
 
     Raises FlagError if a flag that is not boolean is written like a switch, or if `--no-name` has a value.
@@ -138,7 +138,7 @@ def _switch_text(declaration: Declaration, text: str | None, negated: bool) -> s
     return "true"
 
 
-def _file(path: str) -> str:
+def _read_value_file(path: str) -> str:
     try:
         with open(path, encoding="utf-8") as file:
             return file.read().rstrip("\n")
@@ -166,7 +166,7 @@ class MesosFlags(Flags):
 
     def address(self) -> ServerAddress:
         """Return the address to listen on, and the one to advertise. Raises OSError."""
-        return resolve(
+        return resolve_server_address(
             self.ip,
             self.port,
             self.hostname,

@@ -22,7 +22,7 @@ from mesosctl.runtime.protocol.basics import Credential
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.recordio import RecordDecoder
 from mesosctl.runtime.protocol.scheduler import Call, Event
-from mesosctl.runtime.tls import Client, unverified
+from mesosctl.runtime.tls import Client, get_unverified_client
 from mesosctl.runtime.tls_choice import TlsChoice, accepts_plain, offers_tls
 
 log = logging.getLogger(__name__)
@@ -33,7 +33,7 @@ CONNECT_SECONDS = 10.0
 CALL_SECONDS = 60.0
 MAX_REDIRECTS = 3
 
-_LOST = ("Framework cannot be found", "stream ID")
+_LOST_SUBSCRIPTION_TEXTS = ("Framework cannot be found", "stream ID")
 """Parts of the messages that a master sends, with status 400, for a call whose subscription has ended."""
 
 
@@ -88,13 +88,13 @@ class MasterConnection:
         body = encode(call, self._media_type)
 
         for _ in range(MAX_REDIRECTS + 1):
-            tls = await self._tls_for(url.host or "", url.port or 0)
+            tls = await self._choose_tls(url.host or "", url.port or 0)
             url = url.with_scheme("https" if tls else "http")
             async with await self._post(url, tls, body) as response:
                 if response.status == 307 and not is_elected:
                     url = url.join(URL(response.headers[hdrs.LOCATION])) if hdrs.LOCATION in response.headers else url
                     continue
-                await _check(response)
+                await _raise_unless_accepted(response)
 
                 self._stream = url, tls, response.headers.get(STREAM_ID, "")
                 try:
@@ -124,20 +124,20 @@ class MasterConnection:
         self._waiting.add(timeout)
         try:
             async with timeout, await self._post(url, tls, body, headers) as response:
-                await _check(response)
+                await _raise_unless_accepted(response)
         except TimeoutError as error:
             raise LostError(f"{url.authority} is not responding") from error
         finally:
             self._waiting.discard(timeout)
 
-    async def _tls_for(self, host: str, port: int) -> Client | None:
+    async def _choose_tls(self, host: str, port: int) -> Client | None:
         """Return the TLS settings to use for a master, or None for plain HTTP.
 
         A scheduler that has a credential but no TLS settings uses HTTPS without verification where the master offers
         it, and logs a warning once. Its secret is sent in clear text only to a master that accepts nothing else.
         """
         if not self._has_unprotected_secret:
-            return await self._tls.settings(host, port)
+            return await self._tls.choose_settings(host, port)
 
         if not await offers_tls(host, port):
             if await accepts_plain(host, port):
@@ -152,7 +152,7 @@ class MasterConnection:
                 host,
                 port,
             )
-        return unverified()
+        return get_unverified_client()
 
     async def _post(
         self, url: URL, tls: Client | None, body: bytes, headers: Mapping[str, str] | None = None
@@ -164,7 +164,7 @@ class MasterConnection:
             raise
         except aiohttp.ClientError:
             # The master may not have understood the connection, so find out again whether it speaks TLS.
-            self._tls.failed()
+            self._tls.record_failure()
             raise
 
     def give_up(self) -> None:
@@ -174,7 +174,7 @@ class MasterConnection:
                 timeout.reschedule(0)
 
 
-async def _check(response: aiohttp.ClientResponse) -> None:
+async def _raise_unless_accepted(response: aiohttp.ClientResponse) -> None:
     """Raise an error unless the master accepted a call.
 
     The error is LostError if another attempt may succeed, and RefusedError if the call will never be accepted.
@@ -185,6 +185,6 @@ async def _check(response: aiohttp.ClientResponse) -> None:
     text = (await response.text(errors="replace")).strip()
     is_unsubscribed = response.status == 403 and "not subscribed" in text
     is_temporary = response.status >= 500 or response.status in (307, 408, 429)
-    if is_temporary or is_unsubscribed or any(part in text for part in _LOST):
+    if is_temporary or is_unsubscribed or any(part in text for part in _LOST_SUBSCRIPTION_TEXTS):
         raise LostError(f"{response.url.authority} answers {response.status}: {text}")
     raise RefusedError(response.status, text)

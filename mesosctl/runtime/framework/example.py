@@ -85,46 +85,46 @@ class Commands:
                     await self._scheduler.reconcile((job.task_id, job.agent_id) for job in launched)
                 case Event.Offers(offers=offers):
                     for offer in offers:
-                        await self._use(offer)
+                        await self._use_offer(offer)
                 case Event.Update(status=status):
-                    await self._updated(status)
+                    await self._handle_status(status)
             if all(job.done for job in self._jobs):
                 await self._scheduler.teardown()
         return all(job.state is TaskState.TASK_FINISHED for job in self._jobs)
 
-    async def _use(self, offer: Offer) -> None:
+    async def _use_offer(self, offer: Offer) -> None:
         """Launch as many waiting commands as fit into an offer, or decline the offer if none does."""
-        available = {name: _total(offer, name) for name in NEEDS}
+        available = {name: _sum_resource(offer, name) for name in NEEDS}
         tasks = []
         for job in self._jobs:
             if job.agent_id is None and all(available[name] >= needed for name, needed in NEEDS.items()):
                 available = {name: available[name] - needed for name, needed in NEEDS.items()}
                 job.agent_id = offer.agent_id
-                tasks.append(_task(job, offer.agent_id))
+                tasks.append(_make_task(job, offer.agent_id))
 
         if tasks:
             await self._scheduler.accept([offer], tasks)
         else:
             await self._scheduler.decline([offer])
 
-    async def _updated(self, status: TaskStatus) -> None:
+    async def _handle_status(self, status: TaskStatus) -> None:
         """Record and print the new state of a task. Queue its command again if it failed and has attempts left."""
         job = next((job for job in self._jobs if job.task_id == status.task_id), None)
         if job is None or job.done:
             return
 
         job.state = status.state
-        _say(f"{job.command!r} (attempt {job.attempt}): {status.state.value} {status.message or ''}".rstrip())
+        _print_line(f"{job.command!r} (attempt {job.attempt}): {status.state.value} {status.message or ''}".rstrip())
         if status.state in ENDED_BADLY and job.attempt < ATTEMPTS:
             job.attempt, job.agent_id, job.state = job.attempt + 1, None, None
             await self._scheduler.revive()
 
 
-def _total(offer: Offer, name: str) -> float:
+def _sum_resource(offer: Offer, name: str) -> float:
     return sum(resource.scalar.value for resource in offer.resources if resource.name == name and resource.scalar)
 
 
-def _task(job: Job, agent_id: AgentID) -> TaskInfo:
+def _make_task(job: Job, agent_id: AgentID) -> TaskInfo:
     return TaskInfo(
         name=job.command,
         task_id=job.task_id,
@@ -136,7 +136,7 @@ def _task(job: Job, agent_id: AgentID) -> TaskInfo:
     )
 
 
-def _say(text: str) -> None:
+def _print_line(text: str) -> None:
     sys.stdout.write(f"{text}\n")
     sys.stdout.flush()
 
@@ -166,7 +166,7 @@ def main() -> None:
     logging.basicConfig(level=logging.WARNING, format="%(message)s")
 
     try:
-        credential, tls = _credential(arguments.principal), _tls(arguments.ca)
+        credential, tls = _read_credential(arguments.principal), _load_tls_context(arguments.ca)
         work = run(arguments.master, arguments.command, user=arguments.user, credential=credential, tls=tls)
         finished = asyncio.run(work)
     except (FrameworkError, ValueError, OSError) as error:
@@ -174,7 +174,7 @@ def main() -> None:
     sys.exit(0 if finished else 1)
 
 
-def _credential(principal: str | None) -> Credential | None:
+def _read_credential(principal: str | None) -> Credential | None:
     """Return the credential of `principal`, or None if there is no principal.
 
     The secret comes from the environment, because every user of a machine can see a program's arguments.
@@ -186,7 +186,7 @@ def _credential(principal: str | None) -> Credential | None:
     return Credential(principal=principal, secret=os.environ["MESOS_SECRET"])
 
 
-def _tls(ca_file: str | None) -> ssl.SSLContext | None:
+def _load_tls_context(ca_file: str | None) -> ssl.SSLContext | None:
     if not ca_file:
         return None
     try:

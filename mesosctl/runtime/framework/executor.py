@@ -71,7 +71,7 @@ class Executor:
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
         if kind is None:
-            await self._acknowledgements()
+            await self._wait_for_acknowledgements()
         self._link.stop()
         if self._serving:
             await self._serving
@@ -102,28 +102,28 @@ class Executor:
 
     def subscription(self) -> Call:
         """Return the SUBSCRIBE call for a new connection to the agent."""
-        return self._reports.subscription(self._tasks.values())
+        return self._reports.make_subscribe_call(self._tasks.values())
 
     def event(self, event: Event) -> None:
         """Handle an event from the agent, and queue it for the user's code if it concerns that code."""
         match event.type:
             case Event.Type.LAUNCH if event.launch:
                 self._tasks[event.launch.task.task_id.value] = event.launch.task
-                self._tell(event.launch)
+                self._queue_event(event.launch)
             case Event.Type.LAUNCH_GROUP if event.launch_group:
                 self._tasks.update((task.task_id.value, task) for task in event.launch_group.task_group.tasks)
-                self._tell(event.launch_group)
+                self._queue_event(event.launch_group)
             case Event.Type.ACKNOWLEDGED if event.acknowledged:
                 self._tasks.pop(event.acknowledged.task_id.value, None)
-                self._reports.acknowledged(event.acknowledged.task_id.value, event.acknowledged.uuid)
+                self._reports.on_acknowledged(event.acknowledged.task_id.value, event.acknowledged.uuid)
                 self._arrived.set()
             case Event.Type.SHUTDOWN | Event.Type.ERROR:
                 self.abandoned()
             case _:
                 if event.subscribed:
-                    self._reports.subscribed()
+                    self._reports.on_subscribed()
                 if payload := event.subscribed or event.kill or event.message:
-                    self._tell(payload)
+                    self._queue_event(payload)
 
     def disconnected(self) -> None:
         """Do nothing when the connection is lost: tasks keep running, and statuses are kept until it is back."""
@@ -131,15 +131,15 @@ class Executor:
     def abandoned(self) -> None:
         """Queue the final `Shutdown` event, because the agent has asked for that or is gone for good."""
         if not self._over:
-            self._tell(Shutdown(self._link.shutdown_grace_seconds))
+            self._queue_event(Shutdown(self._link.shutdown_grace_seconds))
             self._over = True
 
-    def _tell(self, event: Received) -> None:
+    def _queue_event(self, event: Received) -> None:
         if not self._over:
             self._events.append(event)
             self._arrived.set()
 
-    async def _acknowledgements(self) -> None:
+    async def _wait_for_acknowledgements(self) -> None:
         """Wait until the agent has acknowledged all statuses, but at most `ACKNOWLEDGE_SECONDS`."""
         try:
             async with asyncio.timeout(ACKNOWLEDGE_SECONDS):

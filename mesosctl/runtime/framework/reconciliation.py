@@ -53,11 +53,11 @@ class Reconciliation:
     def disconnected(self) -> None:
         """Stop asking until `connected` is called again."""
         self._connected = False
-        self._stop()
+        self._cancel_timer()
 
     def _restart(self) -> None:
         """Go back to the shortest interval, and ask at once if a master is connected."""
-        self._stop()
+        self._cancel_timer()
         self._seconds = FIRST_SECONDS
         if self._connected:
             self._ask_again()
@@ -70,7 +70,7 @@ class Reconciliation:
         self._seconds = min(self._seconds * 2, MAX_SECONDS)
         self._ask(tuple(Asked(task_id, agent_id) for task_id, agent_id in self._tasks.items()))
 
-    def _stop(self) -> None:
+    def _cancel_timer(self) -> None:
         if self._timer:
             self._timer.cancel()
             self._timer = None

@@ -26,9 +26,9 @@ import aiohttp
 import msgspec
 from yarl import URL
 
-from mesosctl.runtime.addresses import address_text
+from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.clock import LoopClock
-from mesosctl.runtime.coordination.detection import detect, endpoint
+from mesosctl.runtime.coordination.detection import detect, format_endpoint
 from mesosctl.runtime.framework.backoff import Backoff
 from mesosctl.runtime.framework.connection import MasterConnection
 from mesosctl.runtime.framework.errors import AbortedError
@@ -50,7 +50,7 @@ NEW_LEADER_RETRY_SECONDS = 0.05
 """The first retry limit for a new leader, which is contacted at once and may need a moment to notice its election."""
 
 _Type = Call.Type
-_PASSING = (aiohttp.ClientError, OSError, TimeoutError, ValueError)
+_TRANSIENT_ERRORS = (aiohttp.ClientError, OSError, TimeoutError, ValueError)
 """Errors after which another attempt may succeed."""
 
 
@@ -141,8 +141,8 @@ class Scheduler:
 
     async def __aenter__(self) -> Self:
         self._connection = MasterConnection(self._credential, self._tls, self._media_type)
-        self._spawn(self._guarded(self._follow()))
-        self._spawn(self._guarded(self._stay_subscribed()))
+        self._spawn(self._run_forwarding_errors(self._follow_leader()))
+        self._spawn(self._run_forwarding_errors(self._stay_subscribed()))
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
@@ -193,10 +193,10 @@ class Scheduler:
         was_accepted = True
         try:
             await self._connection.call(call)
-        except _PASSING as error:
-            log.warning("Lost a call, %s: %s", call.type and call.type.value, _said(error))
+        except _TRANSIENT_ERRORS as error:
+            log.warning("Lost a call, %s: %s", call.type and call.type.value, _describe_error(error))
             if self.subscribed:
-                self.reconnect(f"A call failed: {_said(error)}")
+                self.reconnect(f"A call failed: {_describe_error(error)}")
             was_accepted = False
 
         self._session.called(call)
@@ -218,13 +218,13 @@ class Scheduler:
         """Perform operations on offers of one agent. Unused resources are not offered again for `refuse_seconds`."""
         ids = tuple(offer.id for offer in offers)
         return await self.call(
-            Call(type=_Type.ACCEPT, accept=Call.Accept(ids, tuple(operations), _filters(refuse_seconds)))
+            Call(type=_Type.ACCEPT, accept=Call.Accept(ids, tuple(operations), _make_filters(refuse_seconds)))
         )
 
     async def decline(self, offers: Iterable[Offer], *, refuse_seconds: float | None = None) -> bool:
         """Decline offers. Their resources are not offered again for `refuse_seconds`, by default 5."""
         ids = tuple(offer.id for offer in offers)
-        return await self.call(Call(type=_Type.DECLINE, decline=Call.Decline(ids, _filters(refuse_seconds))))
+        return await self.call(Call(type=_Type.DECLINE, decline=Call.Decline(ids, _make_filters(refuse_seconds))))
 
     async def revive(self, roles: Iterable[str] = ()) -> bool:
         """Ask for offers again, for the given roles or else for all. This includes resources that were declined."""
@@ -275,7 +275,7 @@ class Scheduler:
         self._leaving = was_accepted
         if was_accepted:
             self._events.clear()
-            self._finish(StopAsyncIteration())
+            self._end_iteration(StopAsyncIteration())
         return was_accepted
 
     async def update_framework(self, info: FrameworkInfo, suppressed_roles: Iterable[str] = ()) -> bool:
@@ -288,7 +288,7 @@ class Scheduler:
 
     def send(self, call: Call) -> None:
         """Send a call in the background, without waiting for its result."""
-        self._spawn(self._guarded(self._call(call)))
+        self._spawn(self._run_forwarding_errors(self._call_ignoring_result(call)))
 
     def reconnect(self, reason: str) -> None:
         """Close the current subscription, so that the scheduler subscribes again. `reason` is logged and reported."""
@@ -298,12 +298,12 @@ class Scheduler:
 
     # The connection.
 
-    async def _guarded(self, work: Coroutine[Any, Any, None]) -> None:
+    async def _run_forwarding_errors(self, work: Coroutine[Any, Any, None]) -> None:
         """Run background work. If it raises an error, the iteration over events ends with that error."""
         try:
             await work
         except Exception as error:
-            self._finish(error)
+            self._end_iteration(error)
 
     async def _stay_subscribed(self) -> None:
         """Subscribe to the leading master, and do so again whenever the subscription ends."""
@@ -317,7 +317,7 @@ class Scheduler:
             self._reason = ""
             self._stream = self._spawn(self._subscribe(self._leader))
             await asyncio.wait({self._stream})
-            self._lost(self._stream)
+            self._handle_stream_end(self._stream)
             await self._back_off()
 
     async def _back_off(self) -> None:
@@ -326,7 +326,7 @@ class Scheduler:
             async with asyncio.timeout(self._backoff.next()):
                 await self._leader_changed.wait()
 
-    async def _follow(self) -> None:
+    async def _follow_leader(self) -> None:
         """Track which master leads, and reconnect when that changes.
 
         Raises ValueError or OSError if the `master` argument cannot be parsed.
@@ -339,17 +339,17 @@ class Scheduler:
                     self._backoff.reset(NEW_LEADER_RETRY_SECONDS)
                 self.reconnect("The leading master has changed" if leader else "No master leads")
 
-    def _address(self, leader: MasterInfo) -> str:
+    def _choose_address(self, leader: MasterInfo) -> str:
         """Return a master's host:port, with its host name if a certificate must match that, and else its IP address."""
         port = leader.address.port if leader.address else leader.port
         by_name = self._tls and not self._tls.by_address
-        return address_text(leader.hostname, port) if by_name and leader.hostname else endpoint(leader)
+        return format_host_and_port(leader.hostname, port) if by_name and leader.hostname else format_endpoint(leader)
 
     async def _subscribe(self, leader: MasterInfo) -> None:
         """Subscribe to `leader`, and queue its events until the stream ends. Raises AbortedError for an ERROR event."""
         if self._guard:
             await self._guard()
-        master, call = self._address(leader), self._session.connecting()
+        master, call = self._choose_address(leader), self._session.connecting()
         async with aclosing(self._connection.subscribe(master, call, is_elected=_is_elected(leader))) as events:
             async for event in events:
                 payload = self._session.received(event)
@@ -359,12 +359,12 @@ class Scheduler:
                 if event.error:
                     raise AbortedError(event.error.message)
                 if payload:
-                    self._tell(payload)
+                    self._queue_event(payload)
 
-    async def _call(self, call: Call) -> None:
+    async def _call_ignoring_result(self, call: Call) -> None:
         await self.call(call)
 
-    def _lost(self, stream: asyncio.Task[None]) -> None:
+    def _handle_stream_end(self, stream: asyncio.Task[None]) -> None:
         """Clean up after a subscription or an attempt to subscribe has ended, and queue a `Disconnected` event.
 
         The event is queued only if the framework was subscribed. If the stream ended with an error that another attempt
@@ -374,10 +374,10 @@ class Scheduler:
         self._session.disconnected()
 
         error = None if stream.cancelled() else stream.exception()
-        if error and not isinstance(error, _PASSING):
+        if error and not isinstance(error, _TRANSIENT_ERRORS):
             raise error
 
-        reason = self._reason or (_said(error) if error else "The master closed the connection")
+        reason = self._reason or (_describe_error(error) if error else "The master closed the connection")
         if self._leaving:
             # A master closes the stream before it answers a TEARDOWN, so that call must be left to finish.
             return
@@ -386,9 +386,9 @@ class Scheduler:
         log.warning("Lost the master: %s", reason)
         if was_subscribed:
             self._subscriptions += 1
-            self._tell(Disconnected(reason))
+            self._queue_event(Disconnected(reason))
 
-    def _tell(self, event: Received) -> None:
+    def _queue_event(self, event: Received) -> None:
         self._events.append((self._subscriptions, event))
         self._arrived.set()
 
@@ -398,7 +398,7 @@ class Scheduler:
         if status:
             await self.acknowledge(status)
 
-    def _finish(self, end: Exception) -> None:
+    def _end_iteration(self, end: Exception) -> None:
         """Make the iteration raise `end` once the queued events have been yielded."""
         self._end = self._end or end
         self._arrived.set()
@@ -415,9 +415,9 @@ def _is_elected(leader: MasterInfo) -> bool:
     return bool(leader.id)
 
 
-def _filters(refuse_seconds: float | None) -> Filters | None:
+def _make_filters(refuse_seconds: float | None) -> Filters | None:
     return None if refuse_seconds is None else Filters(refuse_seconds)
 
 
-def _said(error: BaseException) -> str:
+def _describe_error(error: BaseException) -> str:
     return str(error) or type(error).__name__

@@ -76,7 +76,7 @@ class Session:
         self._heartbeat_seconds = HEARTBEAT_SECONDS
         self._watchdog: Timer | None = None
         """The timer that forces a reconnection if the master sends nothing for too long."""
-        self._reconciliation = Reconciliation(clock, self._reconcile)
+        self._reconciliation = Reconciliation(clock, self._send_reconcile_call)
 
     @property
     def framework_id(self) -> FrameworkID | None:
@@ -91,7 +91,7 @@ class Session:
     def connecting(self) -> Call:
         """Prepare for a new connection, and return its SUBSCRIBE call."""
         self._heartbeat_seconds = HEARTBEAT_SECONDS
-        self._expect_event()
+        self._restart_watchdog()
         subscribe = Call.Subscribe(self.info, tuple(sorted(self._suppressed)), self._offer_constraints)
         return Call(type=Call.Type.SUBSCRIBE, framework_id=self.info.id, subscribe=subscribe)
 
@@ -108,7 +108,7 @@ class Session:
         elif event.update:
             self._reconciliation.answered(event.update.status.task_id)
 
-        self._expect_event()
+        self._restart_watchdog()
         return (
             event.subscribed
             or event.offers
@@ -136,9 +136,9 @@ class Session:
         """
         match call.type:
             case Call.Type.SUPPRESS:
-                self._suppressed.update((call.suppress and call.suppress.roles) or self._roles())
+                self._suppressed.update((call.suppress and call.suppress.roles) or self._list_roles())
             case Call.Type.REVIVE:
-                self._suppressed.difference_update((call.revive and call.revive.roles) or self._roles())
+                self._suppressed.difference_update((call.revive and call.revive.roles) or self._list_roles())
             case Call.Type.UPDATE_FRAMEWORK if call.update_framework:
                 self.info = call.update_framework.framework_info
                 self._suppressed = set(call.update_framework.suppressed_roles)
@@ -150,13 +150,13 @@ class Session:
         """Ask the master about these tasks until a status of each has arrived."""
         self._reconciliation.add(tasks)
 
-    def _roles(self) -> tuple[str, ...]:
+    def _list_roles(self) -> tuple[str, ...]:
         return self.info.roles or (self.info.role or "*",)
 
-    def _reconcile(self, tasks: tuple[Asked, ...]) -> None:
+    def _send_reconcile_call(self, tasks: tuple[Asked, ...]) -> None:
         self._outside.send(Call(type=Call.Type.RECONCILE, framework_id=self.info.id, reconcile=Call.Reconcile(tasks)))
 
-    def _expect_event(self) -> None:
+    def _restart_watchdog(self) -> None:
         """Start the timer anew that reconnects if the master misses too many heartbeats."""
         if self._watchdog:
             self._watchdog.cancel()

@@ -36,7 +36,7 @@ class Encoded(NamedTuple):
 
 
 @contextmanager
-def without_collection() -> Iterator[None]:
+def pause_garbage_collection() -> Iterator[None]:
     """Pause Python's garbage collector inside the `with` block.
 
     Building a large response creates millions of objects, none of which is garbage yet.
@@ -78,14 +78,14 @@ async def long_response(request: web.Request, body: Parts, content_type: str) ->
     """
     if (size := length(body)) < _LONG_BYTES:
         return body_response(request, b"".join(body), content_type)
-    if _takes_gzip(request):
+    if _accepts_gzip(request):
         return _compressed_response(await asyncio.to_thread(compress, body, _GZIP_LEVEL), content_type)
     return web.Response(body=PartsPayload(body, content_type), headers={hdrs.CONTENT_LENGTH: str(size)})
 
 
 def body_response(request: web.Request, body: bytes, content_type: str, status: int = 200) -> web.Response:
     """Return a response with `body`, which is compressed if it is large and the client accepts gzip."""
-    if len(body) >= GZIP_MINIMUM_BYTES and _takes_gzip(request):
+    if len(body) >= GZIP_MINIMUM_BYTES and _accepts_gzip(request):
         return _compressed_response(compress((body,), _GZIP_LEVEL), content_type, status)
     return web.Response(status=status, body=body, headers={hdrs.CONTENT_TYPE: content_type})
 
@@ -99,7 +99,7 @@ def as_json(request: web.Request, value: object) -> tuple[Parts, str]:
     return (callback.encode() + b"(", *body, b")"), "text/javascript"
 
 
-def _takes_gzip(request: web.Request) -> bool:
+def _accepts_gzip(request: web.Request) -> bool:
     return "gzip" in request.headers.get(hdrs.ACCEPT_ENCODING, "")
 
 

@@ -117,10 +117,10 @@ class AuditLog:
 
         `proven` says whether the caller has shown the password of `login`. This must be called in the event loop.
         """
-        if result != "refused" or self._has_room(login if proven else None, address):
+        if result != "refused" or self._count_refusal(login if proven else None, address):
             self._write(login, address, action, target, result)
 
-    def _has_room(self, login: str | None, address: str | None) -> bool:
+    def _count_refusal(self, login: str | None, address: str | None) -> bool:
         """Count a refusal, and return whether the rate limits allow logging it."""
         if not self._refusals:
             asyncio.get_running_loop().call_later(WINDOW_SECONDS, self._end_window)
@@ -181,7 +181,7 @@ def identify(request: web.Request, login: str, *, proven: bool = True) -> None:
         attempt.login, attempt.proven = login, proven
 
 
-def leave_to_other(request: web.Request) -> None:
+def skip_audit(request: web.Request) -> None:
     """Log nothing for a request that was forwarded, because the server that answered it has logged it."""
     if attempt := request.get(_ATTEMPT):
         attempt.logged = True

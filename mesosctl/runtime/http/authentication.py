@@ -41,12 +41,12 @@ class Access(Enum):
     AGENT = "agent"
 
 
-_OTHERS = {
+_ACCESS_BY_PATH = {
     "/api/v1/scheduler": Access.SCHEDULER,
     "/api/v1/executor": Access.EXECUTOR,
     "/internal/agent": Access.AGENT,
 }
-_OF_EXECUTORS = frozenset({"/api/v1/executor", "/api/v1"})
+_EXECUTOR_PATHS = frozenset({"/api/v1/executor", "/api/v1"})
 """The routes that executors may use. The default executor starts its tasks through the operator API."""
 _GET_ENDPOINTS = frozenset(
     {"/containers", "/files/debug", "/logging/toggle", "/metrics/snapshot", "/monitor/statistics"}
@@ -89,10 +89,10 @@ def access_of(path: str, program: str) -> Access | None:
     """
     if path in PUBLIC[program]:
         return None
-    return _OTHERS.get(path) or (Access.READ if _present_name(path) in VIEWS else Access.WRITE)
+    return _ACCESS_BY_PATH.get(path) or (Access.READ if _current_path_name(path) in VIEWS else Access.WRITE)
 
 
-def _present_name(path: str) -> str:
+def _current_path_name(path: str) -> str:
     """Return the current name of a path that may be an older one, such as `/state` for `/state.json`."""
     return path if path in VIEWS else path.removesuffix(".json")
 
@@ -146,9 +146,9 @@ class Authentication:
 
             caller = None
             if access and access in self.required:
-                caller = await self._caller(request, path, access)
+                caller = await self._identify_caller(request, path, access)
                 if caller is None:
-                    return self._challenge(request, path, access)
+                    return self._make_challenge(request, path, access)
                 request[_PRINCIPAL] = caller
             if access and self.required:
                 trust(request)
@@ -156,22 +156,22 @@ class Authentication:
             login = caller.login if caller else None
             permit = request[_PERMIT] = Permit(self._acls, caller.name if caller else None, login)
             only_reads = route.method in (hdrs.METH_ANY, hdrs.METH_GET, hdrs.METH_HEAD)
-            if login and not may_use(login, _present_name(path) if only_reads else f"{route.method} {path}"):
-                raise permit.refusal(f"use {request.method} {path}")
+            if login and not may_use(login, _current_path_name(path) if only_reads else f"{route.method} {path}"):
+                raise permit.make_refusal(f"use {request.method} {path}")
             self._check_path(path, permit)
             return await handler(request)
 
         return authenticate
 
-    async def _caller(self, request: web.Request, path: str, access: Access) -> Principal | None:
+    async def _identify_caller(self, request: web.Request, path: str, access: Access) -> Principal | None:
         """Return the user or executor that sent a request, or None if it has no valid credentials."""
         header = request.headers.get(hdrs.AUTHORIZATION, "")
         if access is not Access.EXECUTOR:
-            login = self._delegated(request, header) or await self._logins.authenticate(request)
+            login = self._read_delegated_login(request, header) or await self._logins.authenticate(request)
             if login:
                 return Principal(login.name, login=login)
 
-        if path not in _OF_EXECUTORS:
+        if path not in _EXECUTOR_PATHS:
             return None
         scheme, _, token = header.strip().partition(" ")
         tokens = self._tokens if self._tokens and scheme.lower() == self._tokens.scheme.lower() else None
@@ -180,7 +180,7 @@ class Authentication:
             identify(request, executor.name)
         return executor
 
-    def _delegated(self, request: web.Request, header: str) -> LoginEntry | None:
+    def _read_delegated_login(self, request: web.Request, header: str) -> LoginEntry | None:
         """Return the user for whom the master forwards this request, or None without a valid delegation token."""
         scheme, _, token = header.partition(" ")
         if scheme != delegation.SCHEME or self.delegation_key is None:
@@ -192,12 +192,12 @@ class Authentication:
         set_login(request, delegated.login)
         return delegated.login
 
-    def _challenge(self, request: web.Request, path: str, access: Access) -> web.Response:
+    def _make_challenge(self, request: web.Request, path: str, access: Access) -> web.Response:
         """Return the 401 response, which lists the authentication schemes that the route accepts."""
         if access is Access.SCHEDULER:
             log.warning("Refusing a framework at %s: it has no valid credential", request.remote)
         schemes = [] if access is Access.EXECUTOR else ["Basic"]
-        if self._tokens and path in _OF_EXECUTORS:
+        if self._tokens and path in _EXECUTOR_PATHS:
             schemes.append(self._tokens.scheme)
         challenge = ", ".join(f'{scheme} realm="mesos-{self._program}-{access.value}"' for scheme in schemes)
         return text_response(401, "401 Unauthorized.", {hdrs.WWW_AUTHENTICATE: challenge})

@@ -25,8 +25,8 @@ from typing import NamedTuple
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
-from mesosctl.runtime.addresses import host_text
-from mesosctl.runtime.http.routing import tidy
+from mesosctl.runtime.addresses import format_url_host
+from mesosctl.runtime.http.routing import normalize_path
 from mesosctl.runtime.protocol.errors import Refusal
 
 log = logging.getLogger(__name__)
@@ -57,11 +57,11 @@ class WebOrigin(NamedTuple):
     """Empty for the ports that browsers leave out, 80 and 443."""
 
     def __str__(self) -> str:
-        host = host_text(self.host)
+        host = format_url_host(self.host)
         return f"{host}:{self.port}" if self.port else host
 
 
-def place(text: str) -> WebOrigin:
+def parse_web_origin(text: str) -> WebOrigin:
     """Parse a `Host` header, an `Origin` header or the URL of a page into its host and port."""
     before, scheme, after = text.partition("://")
     authority = (after if scheme else before).partition("/")[0].strip().lower()
@@ -83,10 +83,10 @@ def _is_unsafe_read(request: web.Request) -> bool:
 
     `/logging/toggle` changes the log level, and the response to a `jsonp` request is a script.
     """
-    return bool(request.query) and ("jsonp" in request.query or "/logging/toggle" in tidy(request.path))
+    return bool(request.query) and ("jsonp" in request.query or "/logging/toggle" in normalize_path(request.path))
 
 
-def _refusal(problem: str, entry: str) -> Refusal:
+def _make_refusal(problem: str, entry: str) -> Refusal:
     """Return a 403 error for `problem`, which tells the user how to allow `entry` if it is their own server or page."""
     remedy = f"If that is yours, add '{entry}' to browser_hosts in the inventory and run `mesosctl bootstrap`"
     return Refusal(403, f"{problem} {remedy} (without mesosctl: to the file that --browser_hosts names).")
@@ -101,32 +101,32 @@ class BrowserHosts:
 
     def __init__(self, path: str | None) -> None:
         self._path = path
-        self._looked = -_REREAD_SECONDS
-        self._seen: tuple[int, ...] | str | None = None
+        self._checked_at = -_REREAD_SECONDS
+        self._file_version: tuple[int, ...] | str | None = None
         """The inode, time and size of the file when it was last read, or the error of that attempt."""
-        self._places: frozenset[WebOrigin] = frozenset()
+        self._origins: frozenset[WebOrigin] = frozenset()
 
-    def places(self) -> frozenset[WebOrigin]:
+    def get_origins(self) -> frozenset[WebOrigin]:
         """Return the hosts in the file. The file is checked for changes at most every few seconds."""
         now = time.monotonic()
-        if self._path and now - self._looked >= _REREAD_SECONDS:
-            self._looked = now
-            self._read(Path(self._path))
-        return self._places
+        if self._path and now - self._checked_at >= _REREAD_SECONDS:
+            self._checked_at = now
+            self._reload_if_changed(Path(self._path))
+        return self._origins
 
-    def _read(self, path: Path) -> None:
+    def _reload_if_changed(self, path: Path) -> None:
         """Read the file again if it has changed. If that fails, keep the previous hosts and log the error once."""
         try:
             status = path.stat()
             version: tuple[int, ...] | str = (status.st_ino, status.st_mtime_ns, status.st_size)
-            if version != self._seen:
+            if version != self._file_version:
                 lines = (line.partition("#")[0].strip() for line in path.read_text(encoding="utf-8").splitlines())
-                self._places = frozenset(place(line) for line in lines if line)
+                self._origins = frozenset(parse_web_origin(line) for line in lines if line)
         except (OSError, UnicodeDecodeError) as error:
             version = str(error)
-            if version != self._seen:
+            if version != self._file_version:
                 log.warning("The hosts known to browsers stay as they were: %s", error)
-        self._seen = version
+        self._file_version = version
 
 
 class BrowserCheck:
@@ -138,7 +138,7 @@ class BrowserCheck:
         `names` are the server's own host names, and `hosts_file` is the value of `--browser_hosts`. Pages from
         `origins` may make any request, and `*` in `origins` stands for all pages.
         """
-        self._own = {place(name).host for name in (socket.gethostname(), *names) if name}
+        self._own = {parse_web_origin(name).host for name in (socket.gethostname(), *names) if name}
         self._hosts = BrowserHosts(hosts_file)
         self._origins = origins
         self._lookups: dict[str, asyncio.Task[str]] = {}
@@ -157,29 +157,29 @@ class BrowserCheck:
         A request passes if it comes from a trusted origin. Otherwise it must address this server by one of its real
         names, and must either be harmless or come from one of the server's own pages.
         """
-        if tidy(request.path) in _PROBES or not is_browser(request):
+        if normalize_path(request.path) in _PROBES or not is_browser(request):
             return
 
-        known_hosts = self._hosts.places()
+        known_hosts = self._hosts.get_origins()
         origin = request.headers.get(hdrs.ORIGIN)
         is_trusted_origin = origin is not None and (
-            origin in self._origins or (origin != _NULL and place(origin) in known_hosts)
+            origin in self._origins or (origin != _NULL and parse_web_origin(origin) in known_hosts)
         )
         if is_trusted_origin:
             return
 
-        host = place(request.headers.get(hdrs.HOST, "")).host
-        if not (self._is_name(host, known_hosts) or host == await self._looked_up(request)):
-            raise _refusal(f"Browsers may not use this server under the name '{host}'.", host)
+        host = parse_web_origin(request.headers.get(hdrs.HOST, "")).host
+        if not (self._is_server_name(host, known_hosts) or host == await self._look_up_own_name(request)):
+            raise _make_refusal(f"Browsers may not use this server under the name '{host}'.", host)
 
         if ANY in self._origins or self._is_harmless(request, known_hosts):
             return
-        source = place(origin or request.headers.get(hdrs.REFERER) or _NULL)
+        source = parse_web_origin(origin or request.headers.get(hdrs.REFERER) or _NULL)
         if source.host == _NULL:
             raise Refusal(403, "A web page of unknown origin may not do this.")
-        raise _refusal(f"Web pages of '{source}' may not do this.", str(source))
+        raise _make_refusal(f"Web pages of '{source}' may not do this.", str(source))
 
-    def _is_name(self, host: str, known_hosts: frozenset[WebOrigin]) -> bool:
+    def _is_server_name(self, host: str, known_hosts: frozenset[WebOrigin]) -> bool:
         """Check whether `host` is a name under which browsers may use this server.
 
         Any other name may be an attack by DNS rebinding: its owner first serves a page, and then points the name at
@@ -211,26 +211,26 @@ class BrowserCheck:
             return True
 
         forwarded = ",".join(headers.getall(FORWARDED_HOST, [])).split(",")
-        return place(source) in {
+        return parse_web_origin(source) in {
             *known_hosts,
-            *(place(host) for host in (headers.get(hdrs.HOST, ""), *forwarded) if host),
+            *(parse_web_origin(host) for host in (headers.get(hdrs.HOST, ""), *forwarded) if host),
         }
 
-    async def _looked_up(self, request: web.Request) -> str:
+    async def _look_up_own_name(self, request: web.Request) -> str:
         """Return the DNS name of the local address at which the browser has reached this server, or "" if it has none.
 
         The result is cached for a minute.
         """
         address = request.transport.get_extra_info("sockname")[0] if request.transport else ""
         if address not in self._lookups:
-            self._lookups[address] = asyncio.create_task(_name(address))
+            self._lookups[address] = asyncio.create_task(_reverse_lookup(address))
             asyncio.get_running_loop().call_later(_LOOKUP_AGAIN_SECONDS, self._lookups.pop, address, None)
         return await asyncio.shield(self._lookups[address])
 
 
-async def _name(address: str) -> str:
+async def _reverse_lookup(address: str) -> str:
     with suppress(OSError, TimeoutError):
         async with asyncio.timeout(_LOOKUP_SECONDS):
             name, _ = await asyncio.get_running_loop().getnameinfo((address, 0), socket.NI_NAMEREQD)
-            return place(name).host
+            return parse_web_origin(name).host
     return ""

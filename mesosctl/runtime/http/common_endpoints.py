@@ -18,8 +18,8 @@ from mesosctl.runtime.http.answers import (
     body_response,
     empty_response,
     long_response,
+    pause_garbage_collection,
     text_response,
-    without_collection,
 )
 from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.http.authentication import permit_of
@@ -29,7 +29,7 @@ from mesosctl.runtime.http.operator_calls import CommonContext
 from mesosctl.runtime.http.routing import routing_table_route
 from mesosctl.runtime.http.system import system_stats
 from mesosctl.runtime.protocol.errors import Refusal
-from mesosctl.runtime.version import about
+from mesosctl.runtime.version import describe_version
 
 _LEVELS = frozenset(str(level) for level in range(MAX_LEVEL + 1))
 _LONGEST_SECONDS = 2**63 / 1e9
@@ -43,7 +43,7 @@ def view_route(path: str, view: Callable[[web.Request], object]) -> web.RouteDef
     """
 
     async def handler(request: web.Request) -> web.StreamResponse:
-        with without_collection():
+        with pause_garbage_collection():
             content = view(request)
             body_and_type = None if isawaitable(content) else as_json(request, content)
         if isawaitable(content):
@@ -68,28 +68,30 @@ def with_older_names(routes: Iterable[web.RouteDef], *paths: str) -> list[web.Ro
 def common_routes(context: CommonContext) -> list[web.RouteDef]:
     """Return the routes that masters and agents share. `context` supplies the server's flags, metrics and files."""
 
-    async def metrics(request: web.Request) -> object:
+    async def get_metrics(request: web.Request) -> object:
         if "timeout" in request.query:
             # The timeout is only validated. It is not needed, because the response comes at once.
-            _duration(request.query["timeout"], "timeout")
+            _parse_query_duration(request.query["timeout"], "timeout")
         return dict(sorted((await context.metrics()).items()))
 
-    async def for_prometheus(request: web.Request) -> web.StreamResponse:
-        return body_response(request, prometheus.of_mesos(await context.metrics()).encode(), prometheus.CONTENT_TYPE)
+    async def get_prometheus_metrics(request: web.Request) -> web.StreamResponse:
+        return body_response(
+            request, prometheus.format_mesos_metrics(await context.metrics()).encode(), prometheus.CONTENT_TYPE
+        )
 
     async def toggle(request: web.Request) -> web.StreamResponse:
         describe(request, changes=bool(request.query))
         if request.query:
             permit_of(request).require("set_log_level")
-        return _toggle(context.log_level, request)
+        return _toggle_log_level(context.log_level, request)
 
     files = file_routes(context.files)
     return [
-        web.route(hdrs.METH_ANY, "/health", _health),
-        view_route("/version", lambda request: about()),
+        web.route(hdrs.METH_ANY, "/health", _handle_health),
+        view_route("/version", lambda request: describe_version()),
         view_route("/flags", lambda request: {"flags": context.flags}),
-        view_route("/metrics/snapshot", metrics),
-        web.route(hdrs.METH_ANY, "/metrics/prometheus", for_prometheus),
+        view_route("/metrics/snapshot", get_metrics),
+        web.route(hdrs.METH_ANY, "/metrics/prometheus", get_prometheus_metrics),
         view_route("/system/stats.json", lambda request: system_stats()),
         web.route(hdrs.METH_ANY, "/logging/toggle", toggle),
         routing_table_route(),
@@ -97,11 +99,11 @@ def common_routes(context: CommonContext) -> list[web.RouteDef]:
     ]
 
 
-async def _health(request: web.Request) -> web.StreamResponse:
+async def _handle_health(request: web.Request) -> web.StreamResponse:
     return empty_response(200)
 
 
-def _toggle(log_level: LogLevel, request: web.Request) -> web.Response:
+def _toggle_log_level(log_level: LogLevel, request: web.Request) -> web.Response:
     """Respond with the current log level, or set it for a while if the query has `level` and `duration`."""
     level, duration = request.query.get("level"), request.query.get("duration")
     if level is None and duration is None:
@@ -114,11 +116,11 @@ def _toggle(log_level: LogLevel, request: web.Request) -> web.Response:
     if level not in _LEVELS:
         raise Refusal(400, f"Invalid level '{level}'.\n")
 
-    log_level.set(int(level), _duration(duration, "duration"))
+    log_level.set(int(level), _parse_query_duration(duration, "duration"))
     return empty_response(200)
 
 
-def _duration(text: str, name: str) -> float:
+def _parse_query_duration(text: str, name: str) -> float:
     """Parse the query parameter `name` as a duration, into seconds. Raises Refusal (400) if it is not valid."""
     try:
         seconds = parse_duration(text)

@@ -23,7 +23,7 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 
 from mesosctl.runtime.flags.base import Flags
-from mesosctl.runtime.http.local_peers import Endpoint, local_peer
+from mesosctl.runtime.http.local_peers import Endpoint, find_local_peer
 from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.errors import Refusal
 
@@ -48,7 +48,7 @@ class ConnectionLimits:
     owner_only: bool = False
 
     @classmethod
-    def of(cls, flags: Flags) -> ConnectionLimits:
+    def from_flags(cls, flags: Flags) -> ConnectionLimits:
         return cls(
             flags.first_request_timeout or cls.seconds,
             flags.max_anonymous_connections or cls.total,
@@ -58,7 +58,7 @@ class ConnectionLimits:
 
 
 @dataclass(eq=False)
-class _Anonymous:
+class _AnonymousConnection:
     """A connection that has not authenticated yet. Times are those of `time.monotonic()`."""
 
     socket: socket.socket
@@ -96,19 +96,19 @@ class Connections:
         self.limits = limits or ConnectionLimits()
         self._needs_login = needs_login
         self._checks_executors = checks_executors
-        self._anonymous: dict[int, _Anonymous] = {}
+        self._anonymous: dict[int, _AnonymousConnection] = {}
         """The anonymous connections by file descriptor, oldest first."""
-        self._of_other_users: set[int] = set()
+        self._other_users_descriptors: set[int] = set()
         """With `owner_only`, the file descriptors of connections that are neither this user's nor root's."""
-        self._sweeping: asyncio.TimerHandle | None = None
-        self._reported = -_REPORT_SECONDS
+        self._sweep_timer: asyncio.TimerHandle | None = None
+        self._warned_at = -_REPORT_SECONDS
 
     def install(self, app: web.Application) -> None:
         """Add the middlewares and the hook that track an application's requests. Call this before it is set up."""
 
         @web.middleware
-        async def follow(request: web.Request, handler: Handler) -> web.StreamResponse:
-            if connection := self._anonymous.get(_descriptor(request.transport)):
+        async def track_request(request: web.Request, handler: Handler) -> web.StreamResponse:
+            if connection := self._anonymous.get(_get_descriptor(request.transport)):
                 connection.request = request
                 # Do not close over the request. That reference cycle would keep the 256 kB buffer of a closed TLS
                 # connection until the next garbage collection, which is rare on a master.
@@ -116,10 +116,10 @@ class Connections:
                 request[_TRUST] = lambda: self.trust(transport)
             return await handler(request)
 
-        async def answered(request: web.Request, response: web.StreamResponse) -> None:
+        async def on_response(request: web.Request, response: web.StreamResponse) -> None:
             if not self._needs_login:
                 self.trust(request.transport)
-            elif connection := self._anonymous.get(_descriptor(request.transport)):
+            elif connection := self._anonymous.get(_get_descriptor(request.transport)):
                 # The request did not authenticate, so the connection gets a new deadline for its next one.
                 connection.request, connection.deadline = None, time.monotonic() + self.limits.seconds
 
@@ -131,8 +131,8 @@ class Connections:
                 raise Refusal(403, "403 Forbidden. This server answers only the user who started it, and root.")
             return await handler(request)
 
-        app.middlewares.insert(0, follow)
-        app.on_response_prepare.append(answered)
+        app.middlewares.insert(0, track_request)
+        app.on_response_prepare.append(on_response)
         if self.limits.owner_only:
             app.middlewares.append(refuse_other_users)
 
@@ -143,26 +143,28 @@ class Connections:
         self._anonymous.pop(descriptor, None)
         # A connection to any loopback address comes from 127.0.0.1.
         is_local = peer[0] in (own_endpoint[0], "127.0.0.1")
-        self._anonymous[descriptor] = _Anonymous(connection, peer[0], is_local, now, now + self.limits.seconds)
+        self._anonymous[descriptor] = _AnonymousConnection(
+            connection, peer[0], is_local, now, now + self.limits.seconds
+        )
 
         if self.limits.owner_only:
-            self._of_other_users.add(descriptor)
-            if (other_end := local_peer(peer, own_endpoint)) and other_end.uid in (0, os.geteuid()):
-                self._of_other_users.remove(descriptor)
+            self._other_users_descriptors.add(descriptor)
+            if (other_end := find_local_peer(peer, own_endpoint)) and other_end.uid in (0, os.geteuid()):
+                self._other_users_descriptors.remove(descriptor)
 
-        if self._sweeping is None:
-            self._sweeping = asyncio.get_running_loop().call_later(SWEEP_SECONDS, self._sweep)
+        if self._sweep_timer is None:
+            self._sweep_timer = asyncio.get_running_loop().call_later(SWEEP_SECONDS, self._sweep)
 
     def admits(self, transport: asyncio.BaseTransport | None, *, is_executor: bool) -> bool:
         """Check whether the `owner_only` setting admits the client of a connection."""
         if not self.limits.owner_only or (is_executor and self._checks_executors):
             return True
-        descriptor = _descriptor(transport)
-        return descriptor >= 0 and descriptor not in self._of_other_users
+        descriptor = _get_descriptor(transport)
+        return descriptor >= 0 and descriptor not in self._other_users_descriptors
 
     def trust(self, transport: asyncio.BaseTransport | None) -> None:
         """Stop treating a connection as anonymous, so that no limit applies to it."""
-        self._anonymous.pop(_descriptor(transport), None)
+        self._anonymous.pop(_get_descriptor(transport), None)
 
     def make_room(self) -> bool:
         """Close old anonymous connections if their total is at its limit, and return whether there is room for another.
@@ -174,7 +176,7 @@ class Connections:
             return True
 
         # Grouping also forgets the connections that were closed, which may already be enough.
-        by_address = self._by_address()
+        by_address = self._prune_and_group()
         if len(self._anonymous) < self.limits.total:
             return True
 
@@ -182,7 +184,7 @@ class Connections:
         if len(largest_group) > self.limits.per_address:
             self._evict(largest_group[: -self.limits.per_address][:_EVICTED_AT_ONCE])
         else:
-            self._evict(_past_grace([*self._anonymous.values()][:_EVICTED_AT_ONCE]))
+            self._evict(_select_past_grace([*self._anonymous.values()][:_EVICTED_AT_ONCE]))
         return len(self._anonymous) < self.limits.total
 
     def _sweep(self) -> None:
@@ -191,20 +193,20 @@ class Connections:
         """
         # The next sweep is scheduled first, so that a failure does not end the series.
         loop = asyncio.get_running_loop()
-        self._sweeping = loop.call_later(SWEEP_SECONDS, self._sweep) if self._anonymous else None
+        self._sweep_timer = loop.call_later(SWEEP_SECONDS, self._sweep) if self._anonymous else None
 
         now = time.monotonic()
-        for connections in self._by_address().values():
+        for connections in self._prune_and_group().values():
             # Local connections are exempt, because all executors of an agent share its address.
             if not connections[0].is_local:
-                self._evict(_past_grace(connections[: -self.limits.per_address]))
+                self._evict(_select_past_grace(connections[: -self.limits.per_address]))
         for connection in [*self._anonymous.values()]:
             if now >= connection.deadline and not connection.awaits_answer:
                 self._close(connection)
 
-    def _by_address(self) -> dict[str, list[_Anonymous]]:
+    def _prune_and_group(self) -> dict[str, list[_AnonymousConnection]]:
         """Forget connections that are closed or no longer anonymous. Return the rest by address, oldest first."""
-        by_address: dict[str, list[_Anonymous]] = {}
+        by_address: dict[str, list[_AnonymousConnection]] = {}
         for descriptor, connection in [*self._anonymous.items()]:
             if connection.socket.fileno() < 0 or (not self._needs_login and connection.awaits_answer):
                 del self._anonymous[descriptor]
@@ -212,26 +214,26 @@ class Connections:
                 by_address.setdefault(connection.address, []).append(connection)
         return by_address
 
-    def _evict(self, connections: list[_Anonymous]) -> None:
+    def _evict(self, connections: list[_AnonymousConnection]) -> None:
         """Close connections because there are too many, with a warning at most once a minute."""
-        if connections and time.monotonic() - self._reported >= _REPORT_SECONDS:
-            self._reported = time.monotonic()
+        if connections and time.monotonic() - self._warned_at >= _REPORT_SECONDS:
+            self._warned_at = time.monotonic()
             log.warning("Too many connections have not logged in. Closing the oldest, of %s", connections[0].address)
         for connection in connections:
             self._close(connection)
 
-    def _close(self, connection: _Anonymous) -> None:
+    def _close(self, connection: _AnonymousConnection) -> None:
         del self._anonymous[connection.socket.fileno()]
         with suppress(OSError):
             # The code that reads from the socket notices the shutdown, and closes it.
             connection.socket.shutdown(socket.SHUT_RDWR)
 
 
-def _past_grace(connections: list[_Anonymous]) -> list[_Anonymous]:
+def _select_past_grace(connections: list[_AnonymousConnection]) -> list[_AnonymousConnection]:
     return [connection for connection in connections if time.monotonic() - connection.opened >= GRACE_SECONDS]
 
 
-def _descriptor(transport: asyncio.BaseTransport | None) -> int:
+def _get_descriptor(transport: asyncio.BaseTransport | None) -> int:
     """Return the file descriptor of a connection, or -1 if it is closed."""
     connection = transport.get_extra_info("socket") if transport else None
     return int(connection.fileno()) if connection else -1

@@ -22,8 +22,8 @@ Secrets = Mapping[str, tuple[str, ...]]
 
 def read_credentials(path: str) -> Secrets:
     """Read the file of `--credentials` or `--http_credentials`. Raises ValueError."""
-    text = _read(path)
-    credentials = _from_json(path, text).credentials if text.startswith("{") else _from_lines(path, text)
+    text = _read_secret_file(path)
+    credentials = _parse_json(path, text).credentials if text.startswith("{") else _parse_lines(path, text)
     secrets: dict[str, tuple[str, ...]] = {}
     for credential in credentials:
         secrets[credential.principal] = (*secrets.get(credential.principal, ()), credential.secret or "")
@@ -32,9 +32,9 @@ def read_credentials(path: str) -> Secrets:
 
 def read_credential(path: str) -> Credential:
     """Read the only credential in the file of an agent's `--credential`. Raises ValueError."""
-    text = _read(path)
+    text = _read_secret_file(path)
     if not text.startswith("{"):
-        credentials = _from_lines(path, text)
+        credentials = _parse_lines(path, text)
         if len(credentials) != 1:
             raise ValueError(f"Expecting only one credential in '{path}'")
         return credentials[0]
@@ -46,7 +46,7 @@ def read_credential(path: str) -> Credential:
 
 def read_logins(path: str) -> tuple[str, ...]:
     """Return the `user:password` lines in the file of `--zk_logins` or `--http_logins`. Raises ValueError."""
-    logins = tuple(_read(path).splitlines())
+    logins = tuple(_read_secret_file(path).splitlines())
     if not all(":" in login for login in logins):
         raise ValueError(f"Expecting user:password in each line of '{path}'")
     return logins
@@ -54,13 +54,13 @@ def read_logins(path: str) -> tuple[str, ...]:
 
 def read_secret_key(path: str) -> bytes:
     """Read the key in the file of an agent's `--jwt_secret_key`. Raises ValueError."""
-    key = _read(path).encode()
+    key = _read_secret_file(path).encode()
     if not key:
         raise ValueError(f"The key in '{path}' is empty")
     return key
 
 
-def _read(path: str) -> str:
+def _read_secret_file(path: str) -> str:
     """Return the stripped text of a file, and warn if other users have access to it. Raises ValueError."""
     if path.lstrip().startswith("{"):
         raise ValueError("Credentials must be given as the path of a file, not inline")
@@ -74,14 +74,14 @@ def _read(path: str) -> str:
         raise ValueError(f"Failed to read credentials file '{path}': {reason}") from None
 
 
-def _from_json(path: str, text: str) -> Credentials:
+def _parse_json(path: str, text: str) -> Credentials:
     try:
         return decode(Credentials, text.encode())
     except ValueError:
         raise ValueError(f"Expecting a list 'credentials' of objects with principal and secret in '{path}'") from None
 
 
-def _from_lines(path: str, text: str) -> list[Credential]:
+def _parse_lines(path: str, text: str) -> list[Credential]:
     credentials = []
     for number, line in enumerate(text.splitlines(), 1):
         words = line.split()

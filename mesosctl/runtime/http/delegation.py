@@ -34,13 +34,13 @@ def delegation_header(key: str, login: LoginEntry, address: str | None) -> str:
     """Return an `Authorization` header that vouches for `login` to the agent that has `key`."""
     delegation = Delegation(msgspec.structs.replace(login, hashes=()), address, time.time() + VALID_SECONDS)
     claims = urlsafe_b64encode(msgspec.json.encode(delegation))
-    return f"{SCHEME} {claims.decode()}.{_signature(key, claims).decode()}"
+    return f"{SCHEME} {claims.decode()}.{_sign(key, claims).decode()}"
 
 
 def read_delegation(key: str, token: str) -> Delegation | None:
     """Return the content of a token, or None if it is forged, cannot be decoded or has expired."""
     claims, _, signature = token.encode(errors="replace").partition(b".")
-    if not hmac.compare_digest(signature, _signature(key, claims)):
+    if not hmac.compare_digest(signature, _sign(key, claims)):
         return None
     try:
         delegation = msgspec.json.decode(urlsafe_b64decode(claims), type=Delegation)
@@ -50,5 +50,5 @@ def read_delegation(key: str, token: str) -> Delegation | None:
     return delegation if time.time() < delegation.expires else None
 
 
-def _signature(key: str, claims: bytes) -> bytes:
+def _sign(key: str, claims: bytes) -> bytes:
     return hmac.new(key.encode(), claims, hashlib.sha256).hexdigest().encode()

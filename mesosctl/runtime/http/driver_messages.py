@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from typing import TypeVar
 
-from mesosctl.runtime.http.long_messages import prepare
+from mesosctl.runtime.http.long_messages import prepare_codec
 from mesosctl.runtime.protocol.codec import MediaType, decode
 from mesosctl.runtime.protocol.wire import WireMessage
 
@@ -19,7 +19,7 @@ _LONG_BYTES = 2**17
 
 async def read_as(message: type[M], body: bytes) -> M:
     """Decode `body` as a protobuf message of the given type. Raises DecodeError."""
-    await prepare(message, MediaType.PROTOBUF)
+    await prepare_codec(message, MediaType.PROTOBUF)
     if len(body) < _LONG_BYTES:
         return decode(message, body, MediaType.PROTOBUF)
     return await asyncio.to_thread(decode, message, body, MediaType.PROTOBUF)

@@ -21,7 +21,7 @@ from mesosctl.runtime.http.answers import json_response
 from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.files import Files
-from mesosctl.runtime.http.numbers import whole_number
+from mesosctl.runtime.http.numbers import parse_whole_number
 from mesosctl.runtime.protocol.basics import FileInfo
 from mesosctl.runtime.protocol.errors import Refusal
 
@@ -37,7 +37,10 @@ def file_routes(files: Files) -> list[web.RouteDef]:
 
 async def _browse(files: Files, request: web.Request) -> web.StreamResponse:
     """Respond with the entries of the directory at `?path=`."""
-    return json_response(request, [_view(file_info) for file_info in files.browse(_path(request), permit_of(request))])
+    return json_response(
+        request,
+        [_format_file_info(file_info) for file_info in files.browse(_read_path_parameter(request), permit_of(request))],
+    )
 
 
 async def _read(files: Files, request: web.Request) -> web.StreamResponse:
@@ -46,7 +49,11 @@ async def _read(files: Files, request: web.Request) -> web.StreamResponse:
     An `offset` of -1 asks only for the file's size, which is returned as `offset`. A `length` of -1 asks for as much as
     possible.
     """
-    path, offset, length = _path(request), _number(request, "offset"), _number(request, "length")
+    path, offset, length = (
+        _read_path_parameter(request),
+        _read_number_parameter(request, "offset"),
+        _read_number_parameter(request, "length"),
+    )
     if offset == -1:
         size, _ = files.read(path, 0, 0, permit_of(request))
         return json_response(request, {"data": "", "offset": size})
@@ -57,11 +64,11 @@ async def _read(files: Files, request: web.Request) -> web.StreamResponse:
 
 async def _download(files: Files, request: web.Request) -> web.StreamResponse:
     """Respond with a whole file, as an attachment."""
-    path = _path(request)
+    path = _read_path_parameter(request)
     name = Path(path).name
     headers: dict[str, str] = {
         hdrs.CONTENT_TYPE: _TYPES.guess_type(name)[0] or "application/octet-stream",
-        hdrs.CONTENT_DISPOSITION: f"attachment; {_named(name)}",
+        hdrs.CONTENT_DISPOSITION: f"attachment; {_format_filename_parameter(name)}",
     }
     with ExitStack() as stack:
         file = stack.enter_context(files.open(path, "download", permit_of(request)))
@@ -84,10 +91,10 @@ class _Download(web.FileResponse):
 async def _debug(files: Files, request: web.Request) -> web.StreamResponse:
     """Respond with the mapping from the virtual paths that are served to the paths on the host."""
     describe(request, changes=False)
-    return json_response(request, files.attached())
+    return json_response(request, files.list_attached())
 
 
-def _view(info: FileInfo) -> dict[str, object]:
+def _format_file_info(info: FileInfo) -> dict[str, object]:
     assert info.mtime
     assert info.mode is not None
     return {
@@ -101,12 +108,12 @@ def _view(info: FileInfo) -> dict[str, object]:
     }
 
 
-def _named(name: str) -> str:
+def _format_filename_parameter(name: str) -> str:
     """Return the `filename` parameter of a Content-Disposition header (RFC 6266)."""
     return f"filename={name}" if _PLAIN.fullmatch(name) else f"filename*=UTF-8''{quote(name, safe='')}"
 
 
-def _path(request: web.Request) -> str:
+def _read_path_parameter(request: web.Request) -> str:
     """Return the `path` in the query, and add it to the audit entry. Raises Refusal (400) if it is missing."""
     path = request.query.get("path")
     if not path:
@@ -115,11 +122,11 @@ def _path(request: web.Request) -> str:
     return path
 
 
-def _number(request: web.Request, name: str) -> int:
+def _read_number_parameter(request: web.Request, name: str) -> int:
     """Return an integer from the query, or -1 if it is missing. Raises Refusal (400) if it is not valid."""
     text = request.query.get(name, "-1")
     try:
-        number = whole_number(text)
+        number = parse_whole_number(text)
     except ValueError:
         raise Refusal(400, f"Failed to parse {name}: Failed to convert '{text}' to number.\n") from None
     if number < -1:

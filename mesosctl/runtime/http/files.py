@@ -28,11 +28,11 @@ MAX_READ_BYTES = 16 * os.sysconf("SC_PAGE_SIZE")
 _NOT_A_FILE = (errno.EINVAL, errno.ELOOP, errno.ENOTDIR)
 _TASK_LOG = re.compile(r"std(out|err)(\.[0-9]+)?")
 
-Needed = tuple[str, str | None]
+RequiredPermission = tuple[str, str | None]
 """An action of the access control lists, and the object that it must be allowed on."""
 
 
-class Found(NamedTuple):
+class ResolvedPath(NamedTuple):
     """The result of resolving a virtual path."""
 
     path: str
@@ -47,7 +47,7 @@ class Files:
     def __init__(
         self,
         attached: Callable[[], Mapping[str, str]],
-        needed: Callable[[str], Needed],
+        needed: Callable[[str], RequiredPermission],
         app_at: Callable[[str], str | None] = lambda path: None,
     ) -> None:
         """Create the service from three functions of the server.
@@ -60,7 +60,7 @@ class Files:
         self._needed = needed
         self._app_at = app_at
 
-    def attached(self) -> dict[str, str]:
+    def list_attached(self) -> dict[str, str]:
         """Return the mapping from virtual paths to paths on the host, sorted."""
         return dict(sorted(self._attached().items()))
 
@@ -73,7 +73,7 @@ class Files:
             return []
         try:
             with directory_in_sandbox(resolved.root, os.path.relpath(resolved.path, resolved.root)) as directory:
-                return list(_entries(directory, path, resolved.root))
+                return list(_list_entries(directory, path, resolved.root))
         except OSError as error:
             raise Refusal(400, f"Failed to list '{path}': {error.strerror}.\n") from None
 
@@ -103,7 +103,7 @@ class Files:
             file = open_in_sandbox(base, os.path.relpath(resolved.path, base), os.O_RDONLY)
         except OSError as error:
             if error.errno in _NOT_A_FILE:
-                raise _inaccessible(path) from None
+                raise _make_inaccessible_error(path) from None
             raise Refusal(400, f"Failed to open file at '{path}': {error.strerror}.\n") from None
 
         try:
@@ -111,7 +111,7 @@ class Files:
         finally:
             os.close(file)
 
-    def _resolve(self, path: str, permit: Permit) -> Found:
+    def _resolve(self, path: str, permit: Permit) -> ResolvedPath:
         """Translate a virtual path into a path on the host, and check that the caller may read it.
 
         Raises Refusal: 400 if the path leads out of the attached directory, 403 if the permission is missing, and 404
@@ -136,24 +136,24 @@ class Files:
             root = os.path.realpath(root)
             real_path = os.path.realpath(os.path.join(root, suffix))
             if not _is_below(real_path, root):
-                raise _inaccessible(path)
+                raise _make_inaccessible_error(path)
 
             # A user with limited rights may list sandboxes and read their stdout and stderr. Other files are only for
             # users who may deploy the app.
             if permit.is_limited:
                 if action != "access_sandboxes":
-                    raise permit.refusal("read the log of a master or an agent")
+                    raise permit.make_refusal("read the log of a master or an agent")
                 is_task_log = _TASK_LOG.fullmatch(os.path.basename(real_path))
-                if not (is_task_log or os.path.isdir(real_path) or permit.deploys(self._app_at(str(virtual)))):
-                    raise permit.refusal("read files of this sandbox other than stdout and stderr")
+                if not (is_task_log or os.path.isdir(real_path) or permit.may_deploy(self._app_at(str(virtual)))):
+                    raise permit.make_refusal("read files of this sandbox other than stdout and stderr")
 
             if not os.path.lexists(real_path):
                 break
-            return Found(real_path, root)
+            return ResolvedPath(real_path, root)
         raise Refusal(404, "")
 
 
-def _entries(directory: Path, path: str, root: str) -> Iterator[FileInfo]:
+def _list_entries(directory: Path, path: str, root: str) -> Iterator[FileInfo]:
     """Yield the metadata of each entry of `directory`, whose virtual path is `path`.
 
     A symbolic link is described by its target if that lies inside `root`. Otherwise it is listed as a link, because
@@ -166,37 +166,37 @@ def _entries(directory: Path, path: str, root: str) -> Iterator[FileInfo]:
             if stat.S_ISLNK(status.st_mode) and _is_below(target := os.path.realpath(directory / name), root):
                 with directory_in_sandbox(root, os.path.dirname(relative := os.path.relpath(target, root))) as parent:
                     status = os.lstat(parent / os.path.basename(relative))
-            yield _info(f"{path.rstrip('/')}/{display_name}", status)
+            yield _make_file_info(f"{path.rstrip('/')}/{display_name}", status)
 
 
 def _is_below(path: str, root: str) -> bool:
     return path == root or path.startswith(f"{root.rstrip('/')}/")
 
 
-def _inaccessible(path: str) -> Refusal:
+def _make_inaccessible_error(path: str) -> Refusal:
     return Refusal(400, f"'{path}' is inaccessible.\n")
 
 
-def _info(path: str, status: os.stat_result) -> FileInfo:
+def _make_file_info(path: str, status: os.stat_result) -> FileInfo:
     return FileInfo(
         path=path,
         nlink=status.st_nlink,
         size=status.st_size,
         mtime=TimeInfo(nanoseconds=int(status.st_mtime) * 10**9),
         mode=status.st_mode,
-        uid=_name_of_user(status.st_uid),
-        gid=_name_of_group(status.st_gid),
+        uid=_look_up_user_name(status.st_uid),
+        gid=_look_up_group_name(status.st_gid),
     )
 
 
-def _name_of_user(number: int) -> str:
+def _look_up_user_name(number: int) -> str:
     try:
         return pwd.getpwuid(number).pw_name
     except KeyError:
         return str(number)
 
 
-def _name_of_group(number: int) -> str:
+def _look_up_group_name(number: int) -> str:
     try:
         return grp.getgrgid(number).gr_name
     except KeyError:

@@ -26,14 +26,14 @@ class LocalPeer(NamedTuple):
     inode: int
 
 
-def local_peer(peer: Endpoint, own: Endpoint) -> LocalPeer | None:
+def find_local_peer(peer: Endpoint, own: Endpoint) -> LocalPeer | None:
     """Return the socket that is bound to `peer` and connected to `own`, or None if no process on this host has it."""
     # Java connects to IPv4 addresses with IPv6 sockets.
     tables = {"tcp6": ""} if ":" in peer[0] else {"tcp": "", "tcp6": "::ffff:"}
     for table, prefix in [*tables.items()] * _READINGS:
         with suppress(OSError):  # no IPv6, or no file descriptor left
             text = Path("/proc/net", table).read_text(encoding="ascii")
-            position = text.find(f" {_as_listed(prefix, peer)} {_as_listed(prefix, own)} ")
+            position = text.find(f" {_format_for_proc(prefix, peer)} {_format_for_proc(prefix, own)} ")
             if position >= 0:
                 columns = text[text.rfind("\n", 0, position) + 1 :].split(maxsplit=_INODE + 1)
                 # A socket that its process has closed has no inode, and is listed as root's.
@@ -41,7 +41,7 @@ def local_peer(peer: Endpoint, own: Endpoint) -> LocalPeer | None:
     return None
 
 
-def _as_listed(prefix: str, endpoint: Endpoint) -> str:
+def _format_for_proc(prefix: str, endpoint: Endpoint) -> str:
     """Format an address and port as /proc/net/tcp lists them. `prefix` maps an IPv4 address into IPv6, if needed."""
     address, port = prefix + endpoint[0].partition("%")[0], endpoint[1]
     packed = socket.inet_pton(socket.AF_INET6 if ":" in address else socket.AF_INET, address)

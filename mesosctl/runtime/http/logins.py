@@ -29,7 +29,7 @@ log = logging.getLogger(__name__)
 
 WATCH_SECONDS = 1.0
 """How often the file is checked, and so the longest time that a revoked login's connections stay open."""
-_REMEMBERED = 4096
+_MAX_CACHED_RESULTS = 4096
 """How many results of slow password hashes are cached."""
 _CLEAR_TEXT = ""
 """Takes the place of the matching hash for a password that the server knows in clear text."""
@@ -72,19 +72,19 @@ class Logins:
         """Caches whether a password matches a slow hash. The key is an HMAC of both, so no password is kept in memory.
         """
         self._hasher = ThreadPoolExecutor(1, "passwords")
-        self._turns: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+        self._hashing_locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         """A lock for each client address, so that an address has at most one hash computed at a time."""
 
         self._connections: dict[asyncio.BaseTransport, tuple[LoginEntry, str]] = {}
         """The login of each connection's latest request, and the hash that its password matched."""
-        self._watching: asyncio.TimerHandle | None = None
+        self._watch_timer: asyncio.TimerHandle | None = None
 
-        if problem := self._read():
+        if problem := self._reload_if_changed():
             raise ValueError(problem)
 
     def get(self, name: str) -> LoginEntry | None:
         """Return the login with this name, or None. The file is read again first if it has changed."""
-        if problem := self._read():
+        if problem := self._reload_if_changed():
             log.error("%s. Keeping the previous logins", problem)
         return self._listed.get(name) or self._administrators.get(name)
 
@@ -94,13 +94,13 @@ class Logins:
         On success, `login_of` returns the login from then on. The request's connection will be closed as soon as that
         password is revoked or the login's rights change.
         """
-        name, password = _name_and_password(request.headers.get(hdrs.AUTHORIZATION, ""))
+        name, password = _parse_basic_header(request.headers.get(hdrs.AUTHORIZATION, ""))
         if (login := self.get(name)) is None:
             # An unknown name is not logged, because it may be a password typed into the wrong field.
             return None
 
         identify(request, name, proven=False)
-        proof = await self._matching_hash(login, password, request.remote or "")
+        proof = await self._find_matching_hash(login, password, request.remote or "")
         # The login may have been revoked while its hash was being computed.
         if proof is None or not self._is_current(login, proof):
             return None
@@ -117,10 +117,12 @@ class Logins:
         """
         if self._path:
             self._connections[connection] = login, proof
-            if self._watching is None:
-                self._watching = asyncio.get_running_loop().call_later(WATCH_SECONDS, self._watch)
+            if self._watch_timer is None:
+                self._watch_timer = asyncio.get_running_loop().call_later(
+                    WATCH_SECONDS, self._close_revoked_connections
+                )
 
-    async def _matching_hash(self, login: LoginEntry, password: str, address: str) -> str | None:
+    async def _find_matching_hash(self, login: LoginEntry, password: str, address: str) -> str | None:
         """Return the hash of `login` that `password` matches, `_CLEAR_TEXT` for a clear-text password, or None.
 
         Cheap checks come first: clear-text passwords, fast hashes and cached results. Only then are slow hashes
@@ -141,21 +143,21 @@ class Logins:
 
         for hashed, cache_key in cache_keys.items():
             # Addresses take turns, so one that guesses passwords delays the others by one hash at most.
-            async with self._turns.setdefault(address, asyncio.Lock()):
+            async with self._hashing_locks.setdefault(address, asyncio.Lock()):
                 if cache_key not in self._results:
                     loop = asyncio.get_running_loop()
-                    self._remember(
+                    self._cache_result(
                         cache_key, await loop.run_in_executor(self._hasher, verify_password, password, hashed)
                     )
                 if self._results[cache_key]:
                     return hashed
         return None
 
-    def _remember(self, key: bytes, matches: bool) -> None:
+    def _cache_result(self, key: bytes, matches: bool) -> None:
         """Cache the result of a slow hash. A full cache is first reduced to its most recent successes."""
-        if len(self._results) >= _REMEMBERED:
+        if len(self._results) >= _MAX_CACHED_RESULTS:
             accepted = [cached_key for cached_key, has_matched in self._results.items() if has_matched]
-            self._results = dict.fromkeys(accepted[-_REMEMBERED // 2 :], True)
+            self._results = dict.fromkeys(accepted[-_MAX_CACHED_RESULTS // 2 :], True)
         self._results[key] = matches
 
     def _is_current(self, login: LoginEntry, proof: str) -> bool:
@@ -166,11 +168,13 @@ class Logins:
         same_rights = current is not None and replace(current, hashes=login.hashes) == login
         return current is not None and same_rights and proof in (_CLEAR_TEXT, *current.hashes)
 
-    def _watch(self) -> None:
+    def _close_revoked_connections(self) -> None:
         """Close the connections whose login was revoked or changed. This runs every second."""
         # The next check is scheduled first, so that a failure does not end the series.
         loop = asyncio.get_running_loop()
-        self._watching = loop.call_later(WATCH_SECONDS, self._watch) if self._connections else None
+        self._watch_timer = (
+            loop.call_later(WATCH_SECONDS, self._close_revoked_connections) if self._connections else None
+        )
 
         # This reads the file again if it has changed.
         self.get("")
@@ -183,7 +187,7 @@ class Logins:
             elif connection.is_closing():
                 del self._connections[connection]
 
-    def _read(self) -> str | None:
+    def _reload_if_changed(self) -> str | None:
         """Read the file of logins if it has changed, and return an error message if that fails.
 
         The same error is returned only once for each change of the file.
@@ -209,7 +213,7 @@ class Logins:
         return None
 
 
-def _name_and_password(header: str) -> tuple[str, str]:
+def _parse_basic_header(header: str) -> tuple[str, str]:
     """Return the user name and password in an `Authorization` header, or two empty strings if it is not valid Basic."""
     scheme, _, value = header.strip().partition(" ")
     try:

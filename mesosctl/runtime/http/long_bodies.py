@@ -23,7 +23,7 @@ def length(parts: Parts) -> int:
     return sum(map(len, parts))
 
 
-def blocks(parts: Parts) -> Iterator[bytes]:
+def join_into_blocks(parts: Parts) -> Iterator[bytes]:
     """Yield the same bytes joined into blocks of about 128 KiB, which suit a socket better than many small parts."""
     pending: list[bytes] = []
     size = 0
@@ -39,7 +39,7 @@ def blocks(parts: Parts) -> Iterator[bytes]:
 
 async def write_all(parts: Parts, write: Callable[[bytes], Awaitable[None]]) -> None:
     """Write the parts to a client. Other tasks get to run even if the client is so fast that `write` never waits."""
-    for block in blocks(parts):
+    for block in join_into_blocks(parts):
         await write(block)
         await asyncio.sleep(0)
 
@@ -47,7 +47,7 @@ async def write_all(parts: Parts, write: Callable[[bytes], Awaitable[None]]) -> 
 def compress(parts: Parts, level: int) -> bytes:
     """Compress the parts with gzip. This blocks, so call it in a thread if they are large."""
     compressor = zlib.compressobj(level, wbits=_GZIP)
-    return b"".join((*map(compressor.compress, blocks(parts)), compressor.flush()))
+    return b"".join((*map(compressor.compress, join_into_blocks(parts)), compressor.flush()))
 
 
 class PartsPayload(Payload):

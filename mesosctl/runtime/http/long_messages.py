@@ -23,14 +23,14 @@ _prepared: set[type[WireMessage]] = set()
 """The message types for which the protobuf codec has been prepared."""
 
 
-async def prepare(message: type[WireMessage], media: MediaType) -> None:
+async def prepare_codec(message: type[WireMessage], media: MediaType) -> None:
     """Prepare the protobuf codec for a message type in a thread, so that its first use does not block."""
     if media is MediaType.PROTOBUF and message not in _prepared:
         await asyncio.to_thread(prepare_protobuf, message)
         _prepared.add(message)
 
 
-def listed(view: Callable[[T], M], items: Iterable[T]) -> tuple[M, ...]:
+def make_lazy_list(view: Callable[[T], M], items: Iterable[T]) -> tuple[M, ...]:
     """Return a list of `view(item)` for each item, whose entries are computed only when the message is encoded.
 
     The result is really a `Later`. It is typed as a tuple so that it fits into a message, which must then be encoded
@@ -42,27 +42,27 @@ def listed(view: Callable[[T], M], items: Iterable[T]) -> tuple[M, ...]:
 
 async def message_parts(message: WireMessage, media: MediaType) -> Parts:
     """Encode a message like `codec.encode`, but in parts, and with support for lists from `make_lazy_list`."""
-    return await (_protobuf(message) if media is MediaType.PROTOBUF else json_parts(message))
+    return await (_encode_protobuf(message) if media is MediaType.PROTOBUF else json_parts(message))
 
 
-async def _protobuf(message: WireMessage) -> Parts:
+async def _encode_protobuf(message: WireMessage) -> Parts:
     """Encode a message as protobuf, in parts.
 
     The ordinary fields are encoded together and come first. Those that contain a lazy list follow, which is allowed
     because protobuf accepts fields in any order.
     """
-    await prepare(type(message), MediaType.PROTOBUF)
+    await prepare_codec(type(message), MediaType.PROTOBUF)
 
     ordinary_fields: dict[str, Any] = {}
     parts: list[bytes] = []
     for field in fields(type(message)):
         value = getattr(message, field.name)
         if isinstance(value, Later):
-            await prepare(field.type, MediaType.PROTOBUF)
-            parts += await value.written(partial(_entries, field.number))
-        elif _is_long(value):
+            await prepare_codec(field.type, MediaType.PROTOBUF)
+            parts += await value.encode_in_pieces(partial(_encode_entries, field.number))
+        elif _contains_lazy_list(value):
             for element in value if isinstance(value, tuple) else (value,):
-                element_parts = await _protobuf(element)
+                element_parts = await _encode_protobuf(element)
                 parts += (head(field.number, length(element_parts)), *element_parts)
         else:
             ordinary_fields[field.name] = value
@@ -70,18 +70,18 @@ async def _protobuf(message: WireMessage) -> Parts:
     return [encode(type(message)(**ordinary_fields), MediaType.PROTOBUF), *parts]
 
 
-def _is_long(value: object) -> bool:
+def _contains_lazy_list(value: object) -> bool:
     match value:
         case Later():
             return True
         case WireMessage():
-            return any(_is_long(getattr(value, name)) for name in value.__struct_fields__)
+            return any(_contains_lazy_list(getattr(value, name)) for name in value.__struct_fields__)
         case tuple():
-            return any(map(_is_long, value))
+            return any(map(_contains_lazy_list, value))
     return False
 
 
-def _entries(number: int, entries: list[Any]) -> bytes:
+def _encode_entries(number: int, entries: list[Any]) -> bytes:
     """Encode `entries` as elements of the repeated field `number` of a protobuf message."""
     encoded = (encode(entry, MediaType.PROTOBUF) for entry in entries)
     return b"".join(part for encoded_entry in encoded for part in (head(number, len(encoded_entry)), encoded_entry))

@@ -17,23 +17,23 @@ from typing import Any, Protocol
 from aiohttp import web
 
 from mesosctl.runtime.authorization import Permit
-from mesosctl.runtime.http.answers import empty_response, long_response, without_collection
+from mesosctl.runtime.http.answers import empty_response, long_response, pause_garbage_collection
 from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.files import Files
 from mesosctl.runtime.http.log_level import LogLevel
 from mesosctl.runtime.http.long_messages import message_parts
-from mesosctl.runtime.http.pieces import Shared
-from mesosctl.runtime.http.redaction import shown_to
+from mesosctl.runtime.http.pieces import SharedResponses
+from mesosctl.runtime.http.redaction import redact_for_caller
 from mesosctl.runtime.protocol.basics import ContainerID, Flag, Metric, VersionInfo
 from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.operator import CommonResponse
 from mesosctl.runtime.protocol.wire import WireEnum, WireMessage
 from mesosctl.runtime.rights import READING_CALLS
-from mesosctl.runtime.version import about
+from mesosctl.runtime.version import describe_version
 
-_LONG = frozenset({"GET_STATE", "GET_TASKS", "GET_EXECUTORS", "GET_FRAMEWORKS", "GET_AGENTS"})
+_LARGE_CALLS = frozenset({"GET_STATE", "GET_TASKS", "GET_EXECUTORS", "GET_FRAMEWORKS", "GET_AGENTS"})
 """The calls without parameters whose responses grow with the cluster."""
 
 _IDENTIFYING = frozenset({"id", "role", "hostname", "path"})
@@ -44,7 +44,7 @@ Answer = WireMessage | int
 """The result of a call: a Response message, which is sent with status 200, or the status of an empty response."""
 
 
-def problem_of_call(
+def find_call_problem(
     call: WireMessage, kind: WireEnum | None, optional: frozenset[WireEnum] = frozenset()
 ) -> str | None:
     """Return an error message if a call lacks its type or the field with its arguments, and None otherwise.
@@ -63,44 +63,44 @@ def admit_call(request: web.Request, call: WireMessage, kind: WireEnum | None) -
     """Record a call in the request's audit entry, and raise Refusal (403) if the caller may not make it."""
     name = kind.value if kind else "UNKNOWN"
     changes = name not in READING_CALLS and not name.startswith("WAIT_")
-    describe(request, name, audit_object(getattr(call, name.lower(), None)), changes=changes)
+    describe(request, name, describe_call_target(getattr(call, name.lower(), None)), changes=changes)
     permit_of(request).require_call(name)
 
 
-def audit_object(arguments: object) -> str:
+def describe_call_target(arguments: object) -> str:
     """Return the ids, roles, hosts and paths in a call's arguments as one string, for the audit log."""
-    return " ".join(islice(_identifiers(arguments), _MOST_IDENTIFIERS))
+    return " ".join(islice(_find_identifiers(arguments), _MOST_IDENTIFIERS))
 
 
-def _identifiers(part: object) -> Iterator[str]:
+def _find_identifiers(part: object) -> Iterator[str]:
     """Yield the ids, roles, hosts and paths in a message, at any depth.
 
     The id of a nested container includes those of its parents.
     """
     if isinstance(part, ContainerID):
-        yield ".".join([*_identifiers(part.parent), part.value])
+        yield ".".join([*_find_identifiers(part.parent), part.value])
     elif isinstance(part, tuple):
         for element in part:
-            yield from _identifiers(element)
+            yield from _find_identifiers(element)
     elif isinstance(part, WireMessage):
         for name in part.__struct_fields__:
             value = getattr(part, name)
             if isinstance(value, str) and (name in _IDENTIFYING or type(part).__name__.endswith("ID")):
                 yield value
             else:
-                yield from _identifiers(value)
+                yield from _find_identifiers(value)
 
 
 def not_implemented() -> Refusal:
     return Refusal(501, "501 Not Implemented.")
 
 
-async def write(
+async def respond_to_call(
     request: web.Request,
     answer: Callable[[], Answer | Awaitable[Answer]],
     media: MediaType,
     kind: WireEnum,
-    shared: Shared,
+    shared: SharedResponses,
 ) -> web.Response:
     """Call `answer`, and return its result as an HTTP response, without what the caller may not see.
 
@@ -108,13 +108,15 @@ async def write(
     share one result through `shared`.
     """
     permit = permit_of(request)
-    if kind in _LONG:
+    if kind in _LARGE_CALLS:
         key = kind, media, permit.viewer
-        parts = await shared.parts(key, lambda: shown_to(permit, answer()), partial(message_parts, media=media))
+        parts = await shared.parts(
+            key, lambda: redact_for_caller(permit, answer()), partial(message_parts, media=media)
+        )
         return await long_response(request, parts, media.value)
 
-    with without_collection():
-        outcome = shown_to(permit, answer())
+    with pause_garbage_collection():
+        outcome = redact_for_caller(permit, answer())
     if isawaitable(outcome):
         outcome = await outcome
     if isinstance(outcome, int):
@@ -161,7 +163,7 @@ def common_functions(api: ModuleType) -> dict[Any, Any]:
         return response(type=kind.GET_FLAGS, get_flags=CommonResponse.GetFlags(flags))
 
     def get_version(context: CommonContext, call: Any) -> Any:
-        version = VersionInfo(**about())  # type: ignore[arg-type]
+        version = VersionInfo(**describe_version())  # type: ignore[arg-type]
         return response(type=kind.GET_VERSION, get_version=CommonResponse.GetVersion(version))
 
     async def get_metrics(context: CommonContext, call: Any) -> Any:

@@ -5,7 +5,7 @@ a `Later` in place of each long list. It fixes the list's items at once, but app
 entry is encoded. So every item appears exactly once, in the state that it has at that moment.
 
 A "piece" is as much of this work as fits into `PIECE_SECONDS`. All large responses take turns at doing one piece.
-`Shared` lets clients that ask for the same response share the work.
+`SharedResponses` lets clients that ask for the same response share the work.
 """
 
 from __future__ import annotations
@@ -21,16 +21,16 @@ from weakref import WeakKeyDictionary
 import msgspec
 
 from mesosctl.runtime.clock import TURN_SECONDS
-from mesosctl.runtime.http.answers import Encoded, without_collection
+from mesosctl.runtime.http.answers import Encoded, pause_garbage_collection
 from mesosctl.runtime.http.long_bodies import Parts
 
 T = TypeVar("T")
 R = TypeVar("R")
 
 PIECE_SECONDS = TURN_SECONDS
-_FEW = 10
+_ENTRIES_PER_BATCH = 10
 """How many entries of a `Later` are encoded together."""
-_MANY = 25
+_MAX_EAGER_ITEMS = 25
 _GAP = b"\0"
 """The placeholder in JSON text for a list that is not encoded yet. JSON itself never contains this byte."""
 _turns: WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = WeakKeyDictionary()
@@ -45,7 +45,7 @@ class Listed(Protocol):
     def __call__(self, view: Callable[[Any], object], items: Iterable[Any]) -> object: ...
 
 
-def at_once(view: Callable[[T], object], items: Iterable[T]) -> list[object]:
+def map_at_once(view: Callable[[T], object], items: Iterable[T]) -> list[object]:
     """Return the list of `view(item)` for each item. This is the eager counterpart of `Later`."""
     return [view(item) for item in items]
 
@@ -55,25 +55,25 @@ def batches(items: Sequence[T], size: int) -> Iterator[Sequence[T]]:
     return (items[start : start + size] for start in range(0, len(items), size))
 
 
-async def in_turn(act: Callable[[], R]) -> R:
+async def run_in_turn(act: Callable[[], R]) -> R:
     """Wait until no other large response is working on a piece, let other tasks run, and then return `act()`."""
     async with _turns.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
         await asyncio.sleep(0)
-        with without_collection():
+        with pause_garbage_collection():
             return act()
 
 
-async def in_turns(act: Callable[[T], R], items: Iterable[T]) -> list[R]:
+async def map_in_turns(act: Callable[[T], R], items: Iterable[T]) -> list[R]:
     """Return the list of `act(item)` for each item, computed in pieces. The items must not change meanwhile."""
-    return [result async for piece in _pieces(map(act, items)) for result in piece]
+    return [result async for piece in _consume_in_pieces(map(act, items)) for result in piece]
 
 
-async def _pieces(steps: Iterable[R]) -> AsyncIterator[list[R]]:
+async def _consume_in_pieces(steps: Iterable[R]) -> AsyncIterator[list[R]]:
     """Consume a lazy iterable, and yield its items in lists, each with as many as PIECE_SECONDS was enough for."""
     remaining = iter(steps)
     ended = False
 
-    def go_on() -> list[R]:
+    def take_piece() -> list[R]:
         nonlocal ended
         piece = []
         deadline = time.monotonic() + PIECE_SECONDS
@@ -85,7 +85,7 @@ async def _pieces(steps: Iterable[R]) -> AsyncIterator[list[R]]:
         return piece
 
     while not ended:
-        yield await in_turn(go_on)
+        yield await run_in_turn(take_piece)
 
 
 class Later(Generic[T]):
@@ -104,11 +104,11 @@ class Later(Generic[T]):
 
     def parts(self, write: Callable[[list[object]], R]) -> Iterator[R]:
         """Compute the entries a few at a time, and yield the result of `write` for each batch."""
-        return (write(at_once(self._view, batch)) for batch in batches(self._items, _FEW))
+        return (write(map_at_once(self._view, batch)) for batch in batches(self._items, _ENTRIES_PER_BATCH))
 
-    async def written(self, write: Callable[[list[object]], bytes]) -> list[bytes]:
+    async def encode_in_pieces(self, write: Callable[[list[object]], bytes]) -> list[bytes]:
         """Encode all entries with `write`, letting other tasks run in between, and return the bytes of each piece."""
-        return [b"".join(piece) async for piece in _pieces(self.parts(write))] if self._items else []
+        return [b"".join(piece) async for piece in _consume_in_pieces(self.parts(write))] if self._items else []
 
 
 def later_if_many(view: Callable[[T], object], items: Sequence[T]) -> object:
@@ -116,19 +116,19 @@ def later_if_many(view: Callable[[T], object], items: Sequence[T]) -> object:
 
     This suits lists that are usually short, so that most responses need not wait for a turn.
     """
-    return Later(view, items) if len(items) > _MANY else at_once(view, items)
+    return Later(view, items) if len(items) > _MAX_EAGER_ITEMS else map_at_once(view, items)
 
 
 async def json_parts(value: object) -> Parts:
     """Encode `value` as JSON, in parts. Any list in it may be a `Later`, even inside the entries of another."""
-    with without_collection():
-        text, lists = _with_gaps(value)
+    with pause_garbage_collection():
+        text, lists = _encode_with_gaps(value)
     if not lists:
         return [text]
-    return [b"".join(piece) async for piece in _pieces(_filled(text, lists))]
+    return [b"".join(piece) async for piece in _consume_in_pieces(_fill_gaps(text, lists))]
 
 
-def _with_gaps(value: object) -> tuple[bytes, list[Later[Any]]]:
+def _encode_with_gaps(value: object) -> tuple[bytes, list[Later[Any]]]:
     """Return the JSON of `value` with a placeholder for each `Later`, and those lazy lists in the same order."""
     lists: list[Later[Any]] = []
 
@@ -142,20 +142,20 @@ def _with_gaps(value: object) -> tuple[bytes, list[Later[Any]]]:
     return msgspec.json.encode(value, enc_hook=leave_out), lists
 
 
-def _filled(text: bytes, lists: Sequence[Later[Any]]) -> Iterator[bytes]:
+def _fill_gaps(text: bytes, lists: Sequence[Later[Any]]) -> Iterator[bytes]:
     """Yield the JSON text with each placeholder replaced by its list, a few entries at a time."""
     prefix, *suffixes = text.split(_GAP)
     yield prefix
     for later, suffix in zip(lists, suffixes, strict=True):
         separator = b"["
-        for entries, inner_lists in later.parts(_with_gaps):
+        for entries, inner_lists in later.parts(_encode_with_gaps):
             # Each batch is encoded as a list of its own, so drop its brackets.
-            yield from _filled(separator + entries[1:-1], inner_lists)
+            yield from _fill_gaps(separator + entries[1:-1], inner_lists)
             separator = b","
         yield (b"]" if len(later) else b"[]") + suffix
 
 
-class Shared:
+class SharedResponses:
     """Lets clients that ask for the same large response share the work of building it.
 
     Clients that ask while a response is being built do not get that one, because it may be older than their request.
@@ -176,22 +176,24 @@ class Shared:
         """Return the result of `view`, encoded by `write`. Requests with the same `key` may share one result."""
         task = self._next.get(key)
         if task is None:
-            task = self._next[key] = asyncio.create_task(self._make(key, view, write))
+            task = self._next[key] = asyncio.create_task(self._build_response(key, view, write))
         # Other clients may be waiting for the same task, so one that disconnects must not cancel it.
         return await asyncio.shield(task)
 
-    async def _make(self, key: Hashable, view: Callable[[], Any], write: Callable[[Any], Awaitable[Parts]]) -> Parts:
+    async def _build_response(
+        self, key: Hashable, view: Callable[[], Any], write: Callable[[Any], Awaitable[Parts]]
+    ) -> Parts:
         """Wait until the previous response for `key` is complete, and then build the next one."""
         if previous := self._running.get(key):
             await asyncio.wait([previous])
         self._running[key] = self._next[key]
         try:
-            content = await in_turn(partial(self._begin, key, view))
+            content = await run_in_turn(partial(self._start_view, key, view))
             return await write(await content if isawaitable(content) else content)
         finally:
             del self._running[key]
 
-    def _begin(self, key: Hashable, view: Callable[[], R]) -> R:
+    def _start_view(self, key: Hashable, view: Callable[[], R]) -> R:
         """Call `view`. From now on, new requests for `key` wait for another response."""
         del self._next[key]
         return view()

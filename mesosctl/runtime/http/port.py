@@ -37,7 +37,7 @@ _PAUSE_SECONDS = 1.0
 """The pause before accepting again when the system is out of file descriptors or memory."""
 _FULL_SECONDS = 0.05
 """The pause before accepting again when there are too many unauthenticated connections."""
-_AT_ONCE = 256
+_ACCEPTS_PER_TURN = 256
 """How many connections are accepted before other tasks get a turn."""
 
 
@@ -80,8 +80,8 @@ class ListeningPort(web.BaseSite):
         for bound in self._server.sockets:
             listener = bound.dup()
             listener.listen(self._backlog)
-            accepting = self._cancel_at_stop(keep_running(partial(self._accept, listener)))
-            accepting.add_done_callback(partial(_close, listener))
+            accepting = self._cancel_at_stop(keep_running(partial(self._accept_connections, listener)))
+            accepting.add_done_callback(partial(_close_listener, listener))
 
     async def stop(self) -> None:
         """Stop accepting connections. Those that are already being served stay open."""
@@ -95,11 +95,11 @@ class ListeningPort(web.BaseSite):
         task.add_done_callback(self._tasks.discard)
         return task
 
-    async def _accept(self, listener: socket.socket) -> None:
+    async def _accept_connections(self, listener: socket.socket) -> None:
         """Accept connections forever, pausing while there is no room for another unauthenticated one."""
         while True:
-            await self._readable(listener)
-            for _ in range(_AT_ONCE):
+            await self._wait_until_readable(listener)
+            for _ in range(_ACCEPTS_PER_TURN):
                 if not self._connections.make_room():
                     await asyncio.sleep(_FULL_SECONDS)
                     break
@@ -114,9 +114,9 @@ class ListeningPort(web.BaseSite):
 
                 connection.setblocking(False)
                 self._connections.add(connection, peer[:2])
-                self._cancel_at_stop(start_one_off(self._begin(connection)))
+                self._cancel_at_stop(start_one_off(self._hand_over_connection(connection)))
 
-    async def _begin(self, connection: socket.socket) -> None:
+    async def _hand_over_connection(self, connection: socket.socket) -> None:
         """Hand an accepted connection to the HTTP server, with or without TLS.
 
         A client that speaks plain HTTP to a TLS port without permission may get a hint to use HTTPS, and is then
@@ -126,7 +126,7 @@ class ListeningPort(web.BaseSite):
         try:
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if tls:
-                await self._readable(connection)
+                await self._wait_until_readable(connection)
                 first_byte = connection.recv(1, socket.MSG_PEEK)
                 if first_byte != _HANDSHAKE and not (first_byte and self._may_be_plain(connection)):
                     await send_https_hint(connection)
@@ -143,7 +143,7 @@ class ListeningPort(web.BaseSite):
                 self._protocol, connection, ssl=tls, ssl_handshake_timeout=handshake_timeout
             )
 
-    async def _readable(self, sock: socket.socket) -> None:
+    async def _wait_until_readable(self, sock: socket.socket) -> None:
         readable = asyncio.Event()
         self._loop.add_reader(sock, readable.set)
         try:
@@ -152,5 +152,5 @@ class ListeningPort(web.BaseSite):
             self._loop.remove_reader(sock)
 
 
-def _close(listener: socket.socket, ended: object) -> None:
+def _close_listener(listener: socket.socket, ended: object) -> None:
     listener.close()

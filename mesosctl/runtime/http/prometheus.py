@@ -74,7 +74,7 @@ class Exposition:
         return "".join(f"{line}\n" for family in self._families.values() for line in family)
 
 
-def of_mesos(metrics: Mapping[str, float]) -> str:
+def format_mesos_metrics(metrics: Mapping[str, float]) -> str:
     """Return the metrics of a master or an agent, given by their Mesos names, in Prometheus' text format."""
     exposition = Exposition()
     for path, value in metrics.items():

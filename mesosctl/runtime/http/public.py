@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-_OF_MESOS = frozenset({"/", "/page/{name}", "/health", "/version"})
+_MASTER_AND_AGENT_ROUTES = frozenset({"/", "/page/{name}", "/health", "/version"})
 
 PUBLIC: Mapping[str, frozenset[str]] = {
-    "master": _OF_MESOS | {"/redirect"},
-    "agent": _OF_MESOS,
+    "master": _MASTER_AND_AGENT_ROUTES | {"/redirect"},
+    "agent": _MASTER_AND_AGENT_ROUTES,
     "marathon": frozenset(),
 }
 """The public routes of each service, written as in its routing table, without the prefix `/master` or `/slave(1)`."""

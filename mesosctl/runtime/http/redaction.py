@@ -15,7 +15,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from mesosctl.runtime.authorization import Permit
-from mesosctl.runtime.hidden_values import ValueKind, visible
+from mesosctl.runtime.hidden_values import ValueKind, mask_value
 from mesosctl.runtime.http.pieces import Later
 from mesosctl.runtime.protocol.basics import Credential, Parameter, Secret
 from mesosctl.runtime.protocol.containers import Environment
@@ -36,44 +36,46 @@ _WITHOUT_SECRETS: Mapping[type, Callable[[Any], Any]] = {
 
 
 def _with_hidden_value(pair: Environment.Variable | Parameter, kind: ValueKind) -> Environment.Variable | Parameter:
-    return pair if pair.value is None else replace(pair, value=visible(kind, pair.value))
+    return pair if pair.value is None else replace(pair, value=mask_value(kind, pair.value))
 
 
-def shown_to(permit: Permit, answer: T) -> T:
+def redact_for_caller(permit: Permit, answer: T) -> T:
     """Return `answer` without the secrets that the caller may not see. If it is awaitable, so is the result."""
     if not permit.is_limited:
         return answer
-    return cast("T", _when_ready(answer) if isawaitable(answer) else redacted(answer))
+    return cast("T", _redact_when_ready(answer) if isawaitable(answer) else redact_secrets(answer))
 
 
-async def _when_ready(answer: Awaitable[Any]) -> Any:
-    return redacted(await answer)
+async def _redact_when_ready(answer: Awaitable[Any]) -> Any:
+    return redact_secrets(await answer)
 
 
-def redacted(value: Any) -> Any:
+def redact_secrets(value: Any) -> Any:
     """Return a copy of `value` in which all secrets are hidden, at any depth.
 
     Raises TypeError for a type whose content cannot be inspected.
     """
     if isinstance(value, str):
-        return visible(ValueKind.TEXT, value)
+        return mask_value(ValueKind.TEXT, value)
     if value is None or isinstance(value, (int, float, bytes)):
         return value
 
     if isinstance(value, (tuple, list)):
-        return tuple(map(redacted, value))
+        return tuple(map(redact_secrets, value))
 
     if isinstance(value, Struct):
         if hide := _WITHOUT_SECRETS.get(type(value)):
             value = hide(value)
         field_values = ((name, getattr(value, name)) for name in value.__struct_fields__)
         changed = {
-            name: redacted_item for name, item in field_values if item and (redacted_item := redacted(item)) is not item
+            name: redacted_item
+            for name, item in field_values
+            if item and (redacted_item := redact_secrets(item)) is not item
         }
         return replace(value, **changed) if changed else value
 
     if isinstance(value, Mapping):
-        return {key: redacted(item) for key, item in value.items()}
+        return {key: redact_secrets(item) for key, item in value.items()}
     if isinstance(value, Later):
-        return value.then(redacted)
+        return value.then(redact_secrets)
     raise TypeError(f"Cannot look for secrets in {type(value)}")

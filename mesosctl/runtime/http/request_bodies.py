@@ -8,7 +8,7 @@ from typing import TypeVar
 
 from aiohttp import web
 
-from mesosctl.runtime.http.long_messages import prepare
+from mesosctl.runtime.http.long_messages import prepare_codec
 from mesosctl.runtime.protocol.codec import MediaType, decode
 from mesosctl.runtime.protocol.wire import WireMessage
 
@@ -22,7 +22,7 @@ slow parser that takes half a second per megabyte.
 
 async def read_message(request: web.Request, message: type[M], media: MediaType) -> M:
     """Decode the request's body as a Mesos message of the given type. Raises DecodeError."""
-    await prepare(message, media)
+    await prepare_codec(message, media)
     return await read_body(request, lambda body: decode(message, body, media))
 
 

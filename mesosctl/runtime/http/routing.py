@@ -29,7 +29,7 @@ class TolerantPaths(web.PlainResource):
         self._longer = longer
 
     @cached_property
-    def _plain(self) -> dict[str, list[web.PlainResource]]:
+    def _plain_resources(self) -> dict[str, list[web.PlainResource]]:
         """The resources without path parameters, by path, except for `/` itself."""
         by_path: dict[str, list[web.PlainResource]] = {}
         for resource in self._router.resources():
@@ -42,20 +42,20 @@ class TolerantPaths(web.PlainResource):
 
         As aiohttp expects, this returns the match or None, and the methods that are allowed at the path.
         """
-        path = tidy(request.rel_url.raw_path)
+        path = normalize_path(request.rel_url.raw_path)
         if path != request.rel_url.raw_path:
             # If no route has the clean path either, the router calls this method again with it.
-            clean_match = await self._router.resolve(_for_path(request, path))
+            clean_match = await self._router.resolve(_clone_with_path(request, path))
             problem = clean_match.http_exception
             if problem is None:
                 return clean_match, set()
             return None, problem.allowed_methods if isinstance(problem, web.HTTPMethodNotAllowed) else set()
 
         if self._longer:
-            depth = max((path.count("/") for path in self._plain), default=0)
+            depth = max((path.count("/") for path in self._plain_resources), default=0)
             for prefix in reversed([*accumulate(f"/{step}" for step in path.split("/")[1 : depth + 1])]):
-                shortened_request = _for_path(request, prefix)
-                if candidates := self._plain.get(shortened_request.rel_url.path):
+                shortened_request = _clone_with_path(request, prefix)
+                if candidates := self._plain_resources.get(shortened_request.rel_url.path):
                     # A path has one resource for each set of methods.
                     resolutions = [await resource.resolve(shortened_request) for resource in candidates]
                     first_match = next((match for match, _ in resolutions if match is not None), None)
@@ -63,12 +63,12 @@ class TolerantPaths(web.PlainResource):
         return None, set()
 
 
-def tidy(path: str) -> str:
+def normalize_path(path: str) -> str:
     """Return the path without doubled slashes and without a trailing slash."""
     return "/" + "/".join(filter(None, path.split("/")))
 
 
-def _for_path(request: web.Request, path: str) -> web.Request:
+def _clone_with_path(request: web.Request, path: str) -> web.Request:
     return request.clone(rel_url=request.rel_url.with_path(path, encoded=True))
 
 
@@ -104,7 +104,11 @@ def routing_table_route() -> web.RouteDef:
     async def table(request: web.Request) -> web.Response:
         return web.json_response(
             [
-                {"method": route.method, "route": route.resource.canonical, "example": _example(route.resource)}
+                {
+                    "method": route.method,
+                    "route": route.resource.canonical,
+                    "example": _make_example_path(route.resource),
+                }
                 for route in request.app.router.routes()
                 if route.resource
             ]
@@ -113,7 +117,7 @@ def routing_table_route() -> web.RouteDef:
     return web.get("/system/routes", table)
 
 
-def _example(resource: web.AbstractResource) -> str:
+def _make_example_path(resource: web.AbstractResource) -> str:
     """Return a path that a route matches. Each parameter is replaced by its first alternative, or else by `x`."""
     pattern = resource.get_info().get("pattern")
     literals = dict(re.findall(r"\(\?P<(\w+)>([\w/]+)[|)]", pattern.pattern)) if pattern else {}

@@ -27,14 +27,14 @@ have their own limits.
 """
 
 
-def application(prefix: str, routes: Iterable[web.RouteDef]) -> web.Application:
+def create_application(prefix: str, routes: Iterable[web.RouteDef]) -> web.Application:
     """Create an application that serves each of `routes` both at its path and under `prefix`, such as "/master".
 
     A handler may raise Refusal, or DecodeError for status 400, and the client gets the message as plain text. A body of
     more than MAX_BODY_BYTES is refused with 413, and is not read at all if its length is known.
     """
     app = web.Application(
-        middlewares=[_last_headers, _plain_errors, limit_length(MAX_BODY_BYTES, but=MediaType.RECORDIO)],
+        middlewares=[_keep_last_headers, _convert_errors_to_text, limit_length(MAX_BODY_BYTES, but=MediaType.RECORDIO)],
         client_max_size=MAX_BODY_BYTES,
     )
     for route in routes:
@@ -66,14 +66,14 @@ async def serve(
     await runner.setup()
 
     try:
-        await site(runner, ip, port, tls, connections, receive, may_be_plain).start()
+        await create_site(runner, ip, port, tls, connections, receive, may_be_plain).start()
     except OSError:
         await runner.cleanup()
         raise
     return runner
 
 
-def site(
+def create_site(
     runner: web.BaseRunner,
     ip: str,
     port: int,
@@ -91,12 +91,12 @@ def site(
 
 
 @web.middleware
-async def _last_headers(request: web.Request, handler: Handler) -> web.StreamResponse:
+async def _keep_last_headers(request: web.Request, handler: Handler) -> web.StreamResponse:
     return await handler(with_last_headers(request))
 
 
 @web.middleware
-async def _plain_errors(request: web.Request, handler: Handler) -> web.StreamResponse:
+async def _convert_errors_to_text(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Turn the errors of handlers and of the router into Mesos' plain-text responses."""
     try:
         return await handler(request)

@@ -46,7 +46,7 @@ class RecordStream:
         """
         self._closed = False
         self._transport: asyncio.Transport | None = None
-        self._last_moment: asyncio.TimerHandle | None = None
+        self._abort_timer: asyncio.TimerHandle | None = None
 
     @property
     def closed(self) -> bool:
@@ -82,7 +82,7 @@ class RecordStream:
         if not self._closed:
             self._closed = True
             self._records.put_nowait(None)
-            self._limit_end()
+            self._schedule_abort()
 
     async def run(
         self, request: web.Request, headers: Mapping[str, str], first: Callable[[], Awaitable[Parts]] | None = None
@@ -100,25 +100,25 @@ class RecordStream:
             with contextlib.suppress(ConnectionError):
                 self._transport = request.transport
                 if self._closed:
-                    self._limit_end()
+                    self._schedule_abort()
                 await response.prepare(request)
 
                 if first:
                     record_parts = await first()
                     await write_all((b"%d\n" % length(record_parts), *record_parts), response.write)
 
-                while (record := await self._next()) is not None:
+                while (record := await self._take_next_record()) is not None:
                     await response.write(frame(record))
                 await response.write_eof()
         finally:
             self._closed = True
             # A pending heartbeat still refers to this stream, and would keep the connection's buffers alive.
             self._transport = None
-            if self._last_moment:
-                self._last_moment.cancel()
+            if self._abort_timer:
+                self._abort_timer.cancel()
         return response
 
-    async def _next(self) -> bytes | None:
+    async def _take_next_record(self) -> bytes | None:
         """Wait for the next record and return it, or return None at the end of the stream."""
         if self._records.empty():
             self._is_idle = True
@@ -128,11 +128,11 @@ class RecordStream:
         self._waiting_bytes -= counted_bytes
         return record
 
-    def _limit_end(self) -> None:
+    def _schedule_abort(self) -> None:
         """Cut the connection later, in case the client does not read the rest of the closed stream."""
         if self._transport:
             loop = asyncio.get_running_loop()
-            self._last_moment = loop.call_later(MAX_CLOSING_SECONDS, self._transport.abort)
+            self._abort_timer = loop.call_later(MAX_CLOSING_SECONDS, self._transport.abort)
 
 
 class EventStream:

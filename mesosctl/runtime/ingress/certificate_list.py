@@ -49,13 +49,13 @@ class CertificateChoice(NamedTuple):
     by_name: dict[str, ServerCertificate]
     """The certificates by host name or wildcard. An exact name takes precedence over a wildcard."""
 
-    def certifying(self, name: str) -> ServerCertificate | None:
+    def find_matching(self, name: str) -> ServerCertificate | None:
         """Return the certificate that is valid for a host name, or None if there is none."""
-        return self.by_name.get(name) or self.by_name.get(_wildcard(name))
+        return self.by_name.get(name) or self.by_name.get(_to_wildcard(name))
 
     def served_for(self, name: str) -> ServerCertificate:
         """Return the certificate that a client gets when it connects to `name`, which may be the fallback."""
-        return self.fallback if is_address(name) else self.certifying(name) or self.fallback
+        return self.fallback if is_address(name) else self.find_matching(name) or self.fallback
 
 
 @functools.lru_cache(maxsize=8192)
@@ -66,7 +66,7 @@ def parse(source: str, chain: str) -> ServerCertificate:
     """
     certificate = x509.load_pem_x509_certificate(chain.encode())
     common_names = certificate.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
-    names = pem.names(chain) or {str(attribute.value).lower() for attribute in common_names}
+    names = pem.read_host_names(chain) or {str(attribute.value).lower() for attribute in common_names}
     return ServerCertificate(
         source=source,
         chain=chain,
@@ -91,17 +91,17 @@ def choose(
     name that the user's own certificate covers.
     """
     ranked = sorted(files, key=lambda certificate: not certificate.begins <= now <= certificate.ends)
-    choice = CertificateChoice(ranked[0] if ranked else _self_signed(), {})
+    choice = CertificateChoice(ranked[0] if ranked else _make_self_signed(), {})
     for certificate in ranked:
-        choice.by_name.update({name: certificate for name in certificate.names if not choice.certifying(name)})
+        choice.by_name.update({name: certificate for name in certificate.names if not choice.find_matching(name)})
     choice.by_name.update(issued)
     return choice
 
 
-def trial_of(certificates: Sequence[ServerCertificate]) -> CertificateChoice:
+def make_trial_choice(certificates: Sequence[ServerCertificate]) -> CertificateChoice:
     """Return a choice with dummy host names, for testing whether HAProxy can load `certificates`."""
     by_name = {f"trial{number}.invalid": certificate for number, certificate in enumerate(certificates)}
-    return CertificateChoice(_self_signed(), by_name)
+    return CertificateChoice(_make_self_signed(), by_name)
 
 
 def write(run_dir: str, choice: CertificateChoice) -> None:
@@ -115,7 +115,7 @@ def write(run_dir: str, choice: CertificateChoice) -> None:
     folder.mkdir()
 
     lines = []
-    for certificate, filters in _entries(choice):
+    for certificate, filters in _list_entries(choice):
         file = folder / f"{hashlib.sha256(certificate.chain.encode()).hexdigest()[:16]}.pem"
         if not file.exists():
             file.write_text(certificate.chain)
@@ -131,7 +131,7 @@ def is_address(name: str) -> bool:
         return False
 
 
-def _entries(choice: CertificateChoice) -> Iterator[tuple[ServerCertificate, list[str]]]:
+def _list_entries(choice: CertificateChoice) -> Iterator[tuple[ServerCertificate, list[str]]]:
     """Yield the certificate and the SNI filters for each line of the `crt-list`, beginning with the fallback.
 
     A wildcard's line excludes the names that have a line of their own. Each name is also listed with a final dot, which
@@ -144,16 +144,16 @@ def _entries(choice: CertificateChoice) -> Iterator[tuple[ServerCertificate, lis
         # Names from ACME need no exclusion: their entries are exact and ECDSA, so they win anyway. There could also be
         # more of them than fit on a line.
         if not name.startswith("*") and not certificate.source.startswith(_FROM_ACME):
-            exceptions.setdefault(_wildcard(name), []).append(f"!{name}")
+            exceptions.setdefault(_to_wildcard(name), []).append(f"!{name}")
 
     for name, certificate in choice.by_name.items():
         filters = [name, *exceptions.get(name, ())]
         yield certificate, [spelling for pattern in filters for spelling in (pattern, f"{pattern}.")]
 
 
-def _wildcard(name: str) -> str:
+def _to_wildcard(name: str) -> str:
     return f"*.{name.partition('.')[2]}"
 
 
-def _self_signed() -> ServerCertificate:
+def _make_self_signed() -> ServerCertificate:
     return parse("the self-signed certificate", pem.self_signed())

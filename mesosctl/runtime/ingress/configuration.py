@@ -20,7 +20,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from mesosctl.runtime.balancing.backends import ProxyBackend
-from mesosctl.runtime.balancing.haproxy import connection_limit
+from mesosctl.runtime.balancing.haproxy import render_connection_limit
 from mesosctl.runtime.ingress.certificate_list import LIST_FILE
 from mesosctl.runtime.ingress.plan import WebPorts
 from mesosctl.runtime.ingress.proofs import PROBE_HEADER, ROUTE_HEADER, ProbeDepth
@@ -46,7 +46,7 @@ backend _acme
 """The backend for ACME challenges. The controller runs as root, so it receives only a request's host name and URL."""
 
 _TUNNEL_SECONDS = 3600
-_MOST_PROXIES = 3
+_MAX_PROXY_HOPS = 3
 """How many trusted proxies in a row are recognized, such as a CDN followed by a load balancer."""
 _FORWARDING_HEADERS = "^(x[-_]forwarded[-_].*|forwarded|x[-_]real[-_]ip)$"
 """Matches the headers that proxies set, also with underscores, which CGI and its descendants treat like dashes."""
@@ -69,18 +69,18 @@ def render(context: ProxyContext, backends: Sequence[ProxyBackend]) -> str:
     """Return the whole text of the configuration file."""
     settings = context.settings
     sections: list[Iterable[str]] = [
-        _general(settings),
-        _host_name_frontend(context, backends),
-        _http_port_frontend(context, [backend for backend in backends if backend.route.mode == "http"]),
-        _tcp_port_frontend(settings, [backend for backend in backends if backend.route.mode == "tcp"]),
+        _render_global_sections(settings),
+        _render_host_name_frontend(context, backends),
+        _render_http_port_frontend(context, [backend for backend in backends if backend.route.mode == "http"]),
+        _render_tcp_port_frontend(settings, [backend for backend in backends if backend.route.mode == "tcp"]),
     ]
     if settings.acme:
         sections.append([_CHALLENGES])
-    sections += [_backend(settings, backend) for backend in backends]
+    sections += [_render_backend(settings, backend) for backend in backends]
     return "\n".join(line for section in sections for line in section) + "\n"
 
 
-def _general(settings: IngressSettings) -> Iterator[str]:
+def _render_global_sections(settings: IngressSettings) -> Iterator[str]:
     yield f"""\
 # Written by the ingress of mesosctl from Marathon's apps. Changes are overwritten.
 global
@@ -89,7 +89,7 @@ global
   chroot {settings.run_dir}/empty
   stats socket {settings.run_dir}/worker.sock mode 600 level admin expose-fd listeners
   log stdout format short daemon
-{connection_limit()}
+{render_connection_limit()}
   noreuseport
   hard-stop-after 1h
   ssl-default-bind-options ssl-min-ver TLSv1.2
@@ -113,7 +113,7 @@ backend _unknown_host
 # Frontends
 
 
-def _host_name_frontend(context: ProxyContext, backends: Sequence[ProxyBackend]) -> Iterator[str]:
+def _render_host_name_frontend(context: ProxyContext, backends: Sequence[ProxyBackend]) -> Iterator[str]:
     """Yield the frontend on the HTTP and HTTPS ports, which chooses a backend by host name and path.
 
     The first matching rule wins, so rules are ordered by the route's weight and then by the length of the path.
@@ -123,15 +123,15 @@ def _host_name_frontend(context: ProxyContext, backends: Sequence[ProxyBackend])
     # HAProxy needs at least one listener, even if other programs occupy both ports.
     yield f"  bind {settings.run_dir}/closed.sock mode 600"
     if ports.http:
-        yield from _binds(settings, ports.http)
+        yield from _render_binds(settings, ports.http)
     if ports.https:
-        yield from _binds(settings, ports.https, f"ssl crt-list {settings.run_dir}/{LIST_FILE} alpn h2,http/1.1")
+        yield from _render_binds(settings, ports.https, f"ssl crt-list {settings.run_dir}/{LIST_FILE} alpn h2,http/1.1")
 
-    yield from _http_frontend(context, backends)
+    yield from _render_common_http_rules(context, backends)
     yield "  http-request set-var(txn.host) req.hdr(host),field(1,:),lower,rtrim(.)"
     yield "  http-request set-var(txn.path) path"
     yield "  http-request set-var(txn.folder) path,concat(/)"
-    yield from _probes(context.probe_token)
+    yield from _render_probe_rules(context.probe_token)
 
     # ACME challenges come first, so that no app's redirect or password gets in their way.
     if settings.acme:
@@ -139,13 +139,13 @@ def _host_name_frontend(context: ProxyContext, backends: Sequence[ProxyBackend])
 
     rules = [(backend, path) for backend in backends if backend.route.hosts for path in backend.route.paths or [""]]
     for backend, path in sorted(rules, key=lambda rule: (-rule[0].route.weight, -len(rule[1]))):
-        on_path = f" {_path_condition(settings.policy, backend.route, path)}" if path else ""
+        on_path = f" {_render_path_condition(settings.policy, backend.route, path)}" if path else ""
         for host in backend.route.hosts:
             yield f"  use_backend {backend.name} if {{ var(txn.host) -m str {host} }}{on_path}"
     yield "  default_backend _unknown_host"
 
 
-def _path_condition(policy: IngressPolicy, route: IngressRoute, prefix: str) -> str:
+def _render_path_condition(policy: IngressPolicy, route: IngressRoute, prefix: str) -> str:
     """Return the ACL that matches a path prefix. With `strict_paths`, `/api` does not match `/apix`."""
     match = "-m beg -i" if route.ignores_case else "-m beg"
     if policy.strict_paths and not prefix.endswith("/"):
@@ -153,7 +153,7 @@ def _path_condition(policy: IngressPolicy, route: IngressRoute, prefix: str) -> 
     return f"{{ var(txn.path) {match} {prefix} }}"
 
 
-def _probes(token: str) -> Iterator[str]:
+def _render_probe_rules(token: str) -> Iterator[str]:
     """Yield the rules that recognize a probe by its secret token, and make it harmless.
 
     A probe bypasses all access restrictions. It is therefore rewritten to `OPTIONS /`, and the task's response is
@@ -169,38 +169,38 @@ def _probes(token: str) -> Iterator[str]:
     yield f"  http-response return status 204 if {_IS_PROBE}"
 
 
-def _http_port_frontend(context: ProxyContext, backends: Sequence[ProxyBackend]) -> Iterator[str]:
+def _render_http_port_frontend(context: ProxyContext, backends: Sequence[ProxyBackend]) -> Iterator[str]:
     """Yield the frontend for the service ports of routes in HTTP mode, if there are any."""
-    if binds := list(_service_ports(context.settings, backends)):
+    if binds := list(_render_service_port_binds(context.settings, backends)):
         yield "frontend _http_ports"
         yield from binds
-        yield from _http_frontend(context, backends)
+        yield from _render_common_http_rules(context, backends)
         yield "  use_backend %[so_name]"
 
 
-def _tcp_port_frontend(settings: IngressSettings, backends: Sequence[ProxyBackend]) -> Iterator[str]:
+def _render_tcp_port_frontend(settings: IngressSettings, backends: Sequence[ProxyBackend]) -> Iterator[str]:
     """Yield the frontend for the service ports of routes in TCP mode, if there are any."""
-    if binds := list(_service_ports(settings, backends)):
+    if binds := list(_render_service_port_binds(settings, backends)):
         yield "frontend _tcp_ports\n  mode tcp\n  log global\n  option tcplog"
         yield from binds
-        yield from _mark_internal(settings, "tcp-request content")
+        yield from _render_internal_mark(settings, "tcp-request content")
         yield "  use_backend %[so_name]"
 
 
-def _service_ports(settings: IngressSettings, backends: Sequence[ProxyBackend]) -> Iterator[str]:
+def _render_service_port_binds(settings: IngressSettings, backends: Sequence[ProxyBackend]) -> Iterator[str]:
     """Yield the `bind` lines of the service ports. Each is named after its backend, for `use_backend %[so_name]`."""
     for backend in backends:
         if backend.route.port:
-            yield from _binds(settings, backend.route.port, f"name {backend.name}")
+            yield from _render_binds(settings, backend.route.port, f"name {backend.name}")
 
 
-def _binds(settings: IngressSettings, port: int, options: str = "") -> Iterator[str]:
+def _render_binds(settings: IngressSettings, port: int, options: str = "") -> Iterator[str]:
     for address in settings.addresses:
         family = " v6only" if ":" in address else ""
         yield f"  bind {address}:{port}{family} {options}".rstrip()
 
 
-def _http_frontend(context: ProxyContext, backends: Sequence[ProxyBackend]) -> Iterator[str]:
+def _render_common_http_rules(context: ProxyContext, backends: Sequence[ProxyBackend]) -> Iterator[str]:
     """Yield the logging, timeout and header rules that both HTTP frontends have."""
     settings = context.settings
     yield "  log global\n  option httplog"
@@ -212,12 +212,12 @@ def _http_frontend(context: ProxyContext, backends: Sequence[ProxyBackend]) -> I
     stream_timeouts = (backend.route.timeout or 0 for backend in backends if backend.route.protocol == "h2")
     yield f"  timeout client {max([settings.timeout, *stream_timeouts])}s"
 
-    yield from _client(settings.policy)
-    yield from _mark_internal(settings, "http-request")
-    yield from _forwarding_headers(settings.policy)
+    yield from _render_client_rules(settings.policy)
+    yield from _render_internal_mark(settings, "http-request")
+    yield from _render_forwarding_headers(settings.policy)
 
 
-def _client(policy: IngressPolicy) -> Iterator[str]:
+def _render_client_rules(policy: IngressPolicy) -> Iterator[str]:
     """Yield the rules that set `src` and `txn.scheme` to the address and scheme of the real client.
 
     The client is the nearest sender that is not a trusted proxy. Behind trusted proxies, it is taken from the
@@ -229,7 +229,7 @@ def _client(policy: IngressPolicy) -> Iterator[str]:
         yield "  http-request set-src var(sess.peer)"
         yield from (f"  acl proxied var(sess.peer) -m ip {network}" for network in policy.trusted_proxies)
         trusted_so_far = "proxied"
-        for hop in range(1, _MOST_PROXIES + 1):
+        for hop in range(1, _MAX_PROXY_HOPS + 1):
             sender = f"req.hdr_ip(x-forwarded-for,-{hop})"
             yield f"  http-request set-src {sender} if {trusted_so_far}"
             yield from (f"  acl trusted_{hop} {sender} {network}" for network in policy.trusted_proxies)
@@ -241,7 +241,7 @@ def _client(policy: IngressPolicy) -> Iterator[str]:
         yield "  http-request set-var(txn.scheme) req.hdr(x-forwarded-proto,-1),lower if proxied has_scheme"
 
 
-def _forwarding_headers(policy: IngressPolicy) -> Iterator[str]:
+def _render_forwarding_headers(policy: IngressPolicy) -> Iterator[str]:
     """Yield the rules that remove forged forwarding headers, and set the X-Forwarded-… headers for the task."""
     yield "  http-request del-header Proxy"
     if policy.strict_headers:
@@ -253,7 +253,7 @@ def _forwarding_headers(policy: IngressPolicy) -> Iterator[str]:
     yield "  http-request set-header X-Forwarded-Proto %[var(txn.scheme)]"
 
 
-def _mark_internal(settings: IngressSettings, rule: str) -> Iterator[str]:
+def _render_internal_mark(settings: IngressSettings, rule: str) -> Iterator[str]:
     """Yield the rules that set `txn.internal` for clients in the internal networks. `rule` is the directive to use."""
     if settings.internal_networks:
         yield from (f"  acl internal src {network}" for network in settings.internal_networks)
@@ -263,7 +263,7 @@ def _mark_internal(settings: IngressSettings, rule: str) -> Iterator[str]:
 # Backends
 
 
-def _backend(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]:
+def _render_backend(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]:
     """Yield the backend section of one route: its probe rules, access restrictions, options and servers.
 
     There is a server line for each slot. A free slot is a disabled server, to which the runtime API can later give a
@@ -284,23 +284,23 @@ def _backend(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]:
             yield f"  http-request set-header te trailers if {_IS_PROBE}"
         yield f"  http-request allow if {_IS_PROBE}"
 
-    yield from _networks(settings, backend)
-    yield from _timeouts(route)
+    yield from _render_network_rules(settings, backend)
+    yield from _render_timeouts(route)
     if route.mode == "http":
         # A pooled connection could outlive the task in its slot.
         yield "  option http-server-close"
-        yield from _repeats(route)
-        yield from _requests(settings, route, name)
-        yield from _answers(route)
-        yield from _stickiness(settings.policy, route, name)
+        yield from _render_retries(route)
+        yield from _render_request_rules(settings, route, name)
+        yield from _render_response_rules(route)
+        yield from _render_sticky_cookie(settings.policy, route, name)
 
-    if options := _server_options(route):
+    if options := _render_server_options(route):
         yield f"  default-server {options}"
     for number, slot in enumerate(backend.slots):
         yield f"  server s{number} {slot[0]}:{slot[1]}" if slot else f"  server s{number} 127.0.0.1:1 disabled"
 
 
-def _networks(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]:
+def _render_network_rules(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]:
     """Yield the rules that refuse clients from networks that may not reach a route.
 
     Unless its service port is public, a route admits only internal clients, and requests by host name if the backend is
@@ -315,7 +315,7 @@ def _networks(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]
         yield f"  {refuse} unless {{ src {' '.join(route.networks)} }}"
 
 
-def _timeouts(route: IngressRoute) -> Iterator[str]:
+def _render_timeouts(route: IngressRoute) -> Iterator[str]:
     """Yield a route's own timeouts. One that is meant for slow requests never shortens that of WebSockets."""
     if route.timeout and route.mode == "http":
         yield f"  timeout server {route.timeout}s\n  timeout tunnel {max(route.timeout, _TUNNEL_SECONDS)}s"
@@ -323,7 +323,7 @@ def _timeouts(route: IngressRoute) -> Iterator[str]:
         yield f"  timeout tunnel {route.timeout}s"
 
 
-def _repeats(route: IngressRoute) -> Iterator[str]:
+def _render_retries(route: IngressRoute) -> Iterator[str]:
     """Yield the rules that retry a failed connection, or a GET that got no response, once.
 
     A request may be what crashes a task, so it is repeated at most once. HAProxy has a single count for repeated
@@ -334,7 +334,7 @@ def _repeats(route: IngressRoute) -> Iterator[str]:
         yield "  retries 1\n  retry-on conn-failure empty-response\n  http-request disable-l7-retry unless METH_GET"
 
 
-def _server_options(route: IngressRoute) -> str:
+def _render_server_options(route: IngressRoute) -> str:
     options = []
     if route.protocol == "h2":
         options.append("proto h2")
@@ -345,7 +345,7 @@ def _server_options(route: IngressRoute) -> str:
     return " ".join(options)
 
 
-def _requests(settings: IngressSettings, route: IngressRoute, name: str) -> Iterator[str]:
+def _render_request_rules(settings: IngressSettings, route: IngressRoute, name: str) -> Iterator[str]:
     """Yield a route's rules for requests: redirect to HTTPS, password, refusal of `..`, and removal of a prefix."""
     is_strict = settings.policy.strict_paths
     if route.redirects and route.hosts:
@@ -364,7 +364,7 @@ def _requests(settings: IngressSettings, route: IngressRoute, name: str) -> Iter
         yield f"  http-request replace-path '{flags}^{prefix}{boundary}(.*)' '/\\1'"
 
 
-def _answers(route: IngressRoute) -> Iterator[str]:
+def _render_response_rules(route: IngressRoute) -> Iterator[str]:
     """Yield a route's rules for responses: a prefix for the paths in its own redirects, and HSTS."""
     if prefix := (route.location_prefix or "").rstrip("/"):
         own = "|".join(host.replace(".", "[.]") for host in route.hosts)
@@ -373,7 +373,7 @@ def _answers(route: IngressRoute) -> Iterator[str]:
         yield f"  http-response set-header Strict-Transport-Security max-age=15768000 if {_OVER_HTTPS}"
 
 
-def _stickiness(policy: IngressPolicy, route: IngressRoute, name: str) -> Iterator[str]:
+def _render_sticky_cookie(policy: IngressPolicy, route: IngressRoute, name: str) -> Iterator[str]:
     """Yield the cookie settings for sticky sessions, if the route wants them.
 
     The cookie's value is a hash of the task's address, so it is valid on every ingress host.

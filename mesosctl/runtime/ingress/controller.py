@@ -26,7 +26,7 @@ import msgspec
 from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
 from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError
-from mesosctl.runtime.balancing.slots import assign_slots, failed_slots, slot_commands
+from mesosctl.runtime.balancing.slots import assign_slots, build_slot_commands, find_down_addresses
 from mesosctl.runtime.balancing.state_files import STATUS_FILE, StatusWriter
 from mesosctl.runtime.ingress import certificate_list, proofs
 from mesosctl.runtime.ingress.acme.challenges import ChallengeServer
@@ -36,7 +36,7 @@ from mesosctl.runtime.ingress.certificate_list import CertificateChoice
 from mesosctl.runtime.ingress.configuration import KEEP_IDLE_TRIAL, ProxyContext, render
 from mesosctl.runtime.ingress.culprits import find_culprits
 from mesosctl.runtime.ingress.feed import RouteFeed
-from mesosctl.runtime.ingress.findings import IngressFindings, busy_ports
+from mesosctl.runtime.ingress.findings import IngressFindings, list_busy_ports
 from mesosctl.runtime.ingress.plan import ProxyPlan
 from mesosctl.runtime.ingress.planner import Planner
 from mesosctl.runtime.ingress.reachability import TaskAddress
@@ -98,8 +98,8 @@ class IngressController:
             asyncio.get_running_loop().add_signal_handler(number, self._stop)
         asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, self._renewal.retry_now)
 
-        self._can_keep_idle = not await self._haproxy.objection(KEEP_IDLE_TRIAL)
-        async with ChallengeServer(lambda: self._settings, self._acme_client.challenge_answer).listening():
+        self._can_keep_idle = not await self._haproxy.check_configuration(KEEP_IDLE_TRIAL)
+        async with ChallengeServer(lambda: self._settings, self._acme_client.challenge_answer).listen():
             await self._serve()
 
     async def _serve(self) -> None:
@@ -110,7 +110,7 @@ class IngressController:
                 if self._haproxy.has_exited:
                     raise HaproxyError("HAProxy has exited")
                 self._changed.clear()
-                await self._update()
+                await self._update_once()
                 # Changed files and freed ports cause no event, so poll for them.
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(self._changed.wait(), 1)
@@ -125,7 +125,7 @@ class IngressController:
         self._is_stopping = True
         self._changed.set()
 
-    async def _update(self) -> None:
+    async def _update_once(self) -> None:
         """Read the settings, apply the current plan, and report the result.
 
         If that fails after HAProxy has started, it keeps its old configuration, whose tasks are still kept up to date.
@@ -133,12 +133,12 @@ class IngressController:
         refusal = ""
         try:
             self._read_settings()
-            await self._apply()
+            await self._apply_plan()
         except _FAILURES as error:
             if self._state is _ProxyState.NOT_STARTED:
                 raise
             self._state, refusal = _ProxyState.UNCERTAIN, str(error)
-            await self._retire_tasks()
+            await self._refresh_running_slots()
         assert self._applied is not None
         await self._publish(self._applied, refusal)
 
@@ -148,60 +148,62 @@ class IngressController:
             self._settings = settings
         self._identity = read_identity(self._settings_file, self._settings)
 
-    async def _apply(self) -> None:
+    async def _apply_plan(self) -> None:
         """Make a plan and apply it: through the runtime API if only tasks have changed, and by a reload otherwise."""
-        plan, running = self._plan(), self._applied
+        plan, running = self._make_plan(), self._applied
         if running and self._state is _ProxyState.LOADED and plan.layout == running.layout:
             await self._change_slots(running.backends, plan.backends)
         else:
-            plan = await self._without_culprits(plan)
+            plan = await self._drop_refused_parts(plan)
             await self._reload(plan)
-            self._doubted_hosts |= _affected_hosts(running, plan)
+            self._doubted_hosts |= _find_affected_hosts(running, plan)
 
         self._state, self._applied = _ProxyState.LOADED, plan
         self._renewal.start_orders(plan.settings)
 
-    def _plan(self) -> ProxyPlan:
-        return self._planner.plan(self._settings, self._feed.latest, self._applied)
+    def _make_plan(self) -> ProxyPlan:
+        return self._planner.make_plan(self._settings, self._feed.latest, self._applied)
 
     async def _change_slots(self, old: Sequence[ProxyBackend], new: Sequence[ProxyBackend]) -> None:
         """Change the tasks in the backends' server slots through HAProxy's runtime API."""
         old_by_name = {backend.name: backend for backend in old}
-        if commands := [command for backend in new for command in slot_commands(old_by_name[backend.name], backend)]:
-            await self._haproxy.tell(commands)
+        if commands := [
+            command for backend in new for command in build_slot_commands(old_by_name[backend.name], backend)
+        ]:
+            await self._haproxy.run_commands(commands)
 
-    async def _without_culprits(self, plan: ProxyPlan) -> ProxyPlan:
+    async def _drop_refused_parts(self, plan: ProxyPlan) -> ProxyPlan:
         """Return a plan that HAProxy accepts, by leaving out the routes and certificates that it refuses.
 
         Raises HaproxyError if the refusal cannot be blamed on any further route or certificate.
         """
-        while objection := await self._objection(plan, plan.certificates, plan.backends):
-            culprits = await find_culprits(plan, functools.partial(self._objection, plan))
+        while objection := await self._check_configuration(plan, plan.certificates, plan.backends):
+            culprits = await find_culprits(plan, functools.partial(self._check_configuration, plan))
             if culprits.keys() <= self._planner.refused.keys():
                 raise HaproxyError(f"HAProxy refuses its configuration: {objection}")
             self._planner.refused |= culprits
-            plan = self._plan()
+            plan = self._make_plan()
         return plan
 
-    async def _objection(
+    async def _check_configuration(
         self, plan: ProxyPlan, certificates: CertificateChoice, backends: Sequence[ProxyBackend]
     ) -> str:
         """Have HAProxy check a configuration with these certificates and backends. Return its error, or "" if none."""
         certificate_list.write(plan.settings.run_dir, certificates)
-        return await self._haproxy.objection(render(self._context(plan), backends))
+        return await self._haproxy.check_configuration(render(self._make_context(plan), backends))
 
-    def _context(self, plan: ProxyPlan) -> ProxyContext:
+    def _make_context(self, plan: ProxyPlan) -> ProxyContext:
         return ProxyContext(plan.settings, plan.ports, self._probe_token, self._can_keep_idle)
 
     async def _reload(self, plan: ProxyPlan) -> None:
         """Load the configuration of `plan`. The list of certificates was already written when the plan was checked."""
-        await self._retire_tasks()
-        await self._haproxy.load(render(self._context(plan), plan.backends))
+        await self._refresh_running_slots()
+        await self._haproxy.load(render(self._make_context(plan), plan.backends))
         log.info("HAProxy has loaded a configuration with %d routes", len(plan.backends))
         for trouble in plan.troubles:
             log.error("%s", trouble)
 
-    async def _retire_tasks(self) -> None:
+    async def _refresh_running_slots(self) -> None:
         """Update the tasks in the running configuration, which is about to be replaced or cannot be replaced.
 
         If an app has changed its access restrictions, its backend only loses tasks and gains none. A new task would
@@ -228,19 +230,23 @@ class IngressController:
 
         `refusal` is the reason why a newer plan could not be applied, or "".
         """
-        served = proofs.served_names(plan, self._probe_token)
+        served = proofs.list_served_names(plan, self._probe_token)
         doubted_hosts, self._doubted_hosts = self._doubted_hosts, set()
-        self._findings.watch(plan, served, doubted_hosts=doubted_hosts, doubted_tasks=await self._failed_tasks(plan))
+        self._findings.watch(
+            plan, served, doubted_hosts=doubted_hosts, doubted_tasks=await self._fetch_failed_tasks(plan)
+        )
 
         if plan.fed.revisions is None:
-            self._reporter.offer(None)
+            self._reporter.set_report(None)
         else:
-            self._reporter.offer(self._findings.report(plan, self._identity, refusal, self._renewal.failures()))
+            self._reporter.set_report(
+                self._findings.make_report(plan, self._identity, refusal, self._renewal.list_failures())
+            )
 
         self._status_writer.write(self._settings.run_dir, proofs.SERVED_FILE, served)
-        self._status_writer.write(self._settings.run_dir, STATUS_FILE, self._status(plan, refusal))
+        self._status_writer.write(self._settings.run_dir, STATUS_FILE, self._make_status(plan, refusal))
 
-    async def _failed_tasks(self, plan: ProxyPlan) -> set[TaskAddress]:
+    async def _fetch_failed_tasks(self, plan: ProxyPlan) -> set[TaskAddress]:
         """Return the tasks that HAProxy's own checks have taken out of service.
 
         HAProxy is asked only every few seconds. In between, this returns an empty set.
@@ -248,23 +254,23 @@ class IngressController:
         if time.monotonic() - self._servers_asked_at < REPORT_SECONDS:
             return set()
         self._servers_asked_at = time.monotonic()
-        failed = await self._haproxy.failed_servers()
-        return {slot for backend in plan.backends for slot in failed_slots(backend, failed)}
+        failed = await self._haproxy.list_down_servers()
+        return {slot for backend in plan.backends for slot in find_down_addresses(backend, failed)}
 
-    def _status(self, plan: ProxyPlan, refusal: str) -> dict[str, object]:
+    def _make_status(self, plan: ProxyPlan, refusal: str) -> dict[str, object]:
         """Return the content of `status.json`."""
-        troubles = (refusal, *self._findings.troubles(plan), self._feed.trouble)
+        troubles = (refusal, *self._findings.list_host_troubles(plan), self._feed.trouble)
         return {
             "apps": len({route.app for route in plan.served}),
             "tasks": len({(backend.route.owner, slot) for backend in plan.backends for slot in backend.slots if slot}),
             "trouble": next(filter(None, troubles), ""),
-            "problems": self._findings.problems(plan, self._identity.name),
-            "busy_ports": busy_ports(plan, self._planner.port_holders),
-            "acme": self._renewal.report(),
+            "problems": self._findings.list_app_problems(plan, self._identity.name),
+            "busy_ports": list_busy_ports(plan, self._planner.port_holders),
+            "acme": self._renewal.make_status(),
         }
 
 
-def _affected_hosts(old: ProxyPlan | None, new: ProxyPlan) -> set[str]:
+def _find_affected_hosts(old: ProxyPlan | None, new: ProxyPlan) -> set[str]:
     """Return the host names that a reload from `old` to `new` may have changed for clients."""
     if old is None:
         return set()
@@ -273,7 +279,7 @@ def _affected_hosts(old: ProxyPlan | None, new: ProxyPlan) -> set[str]:
     return {host for route in (after if affects_all else before ^ after) for host in route.hosts}
 
 
-async def _probe(settings_file: Path) -> None:
+async def _probe_running_ingress(settings_file: Path) -> None:
     """Test each host name of the running ingress, and print the results as JSON."""
     file = Path(read_settings(settings_file).run_dir, proofs.SERVED_FILE)
     results = await proofs.probe_all(msgspec.json.decode(file.read_bytes(), type=proofs.ServedNames))
@@ -288,7 +294,11 @@ def main() -> int:
     logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
     os.umask(0o077)
     try:
-        asyncio.run(_probe(arguments.settings) if arguments.probe else IngressController(arguments.settings).run())
+        asyncio.run(
+            _probe_running_ingress(arguments.settings)
+            if arguments.probe
+            else IngressController(arguments.settings).run()
+        )
     except _FAILURES as error:
         log.error("%s", error)
         return 1

@@ -29,12 +29,14 @@ async def find_culprits(plan: ProxyPlan, objection: Objection) -> dict[IngressRo
 
     The result is empty if HAProxy refuses even a configuration without any certificates or routes.
     """
-    no_certificates = certificate_list.trial_of(())
+    no_certificates = certificate_list.make_trial_choice(())
     if await objection(no_certificates, ()):
         return {}
 
     certificates = list(dict.fromkeys((plan.certificates.fallback, *plan.certificates.by_name.values())))
-    bad_certificates = await _bisect(certificates, lambda subset: objection(certificate_list.trial_of(subset), ()))
+    bad_certificates = await _bisect(
+        certificates, lambda subset: objection(certificate_list.make_trial_choice(subset), ())
+    )
     bad_backends = await _bisect(plan.backends, lambda subset: objection(no_certificates, subset))
     return {**dict(bad_certificates), **{backend.route: reason for backend, reason in bad_backends}}
 

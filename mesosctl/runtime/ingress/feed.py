@@ -21,7 +21,7 @@ import msgspec
 
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.background import run_until_one_ends
-from mesosctl.runtime.balancing.backends import usable
+from mesosctl.runtime.balancing.backends import select_upstreams
 from mesosctl.runtime.balancing.follower import MarathonFollower
 from mesosctl.runtime.balancing.host_addresses import HostAddresses, look_up_host
 from mesosctl.runtime.balancing.state_files import read_stored
@@ -105,7 +105,7 @@ class RouteFeed(MarathonFollower):
         while True:
             await asyncio.sleep(_LISTENERS_SECONDS)
             resolved = self._resolved
-            fed = await _with_loopback_tasks(resolved)
+            fed = await _redirect_loopback_tasks(resolved)
             is_still_current = resolved is self._resolved
             if is_still_current and fed.loopback_only != self.latest.loopback_only:
                 self.latest = fed
@@ -116,21 +116,21 @@ class RouteFeed(MarathonFollower):
 
         If Marathon has no state at all, the previous routes are kept.
         """
-        answer = await self._next_answer(session, url, "/v2/ingress", digest, _RoutesAnswer)
+        answer = await self._fetch_next_answer(session, url, "/v2/ingress", digest, _RoutesAnswer)
         if answer.routes is None:
             # A task has moved to or from a loopback address since the routes were stored.
             if self.routes is not self._stored:
-                await self._store()
+                await self._store_routes()
             return answer.digest
         if answer.blank and self.routes:
             self.trouble = _BLANK
             return answer.digest
 
-        resolved = await self._with_addresses(list(_decoded(answer.routes)), answer)
-        self.latest = await _with_loopback_tasks(resolved)
+        resolved = await self._resolve_routes(list(_decode_routes(answer.routes)), answer)
+        self.latest = await _redirect_loopback_tasks(resolved)
         self._resolved, self.trouble = resolved, ""
         self._changed.set()
-        await self._store()
+        await self._store_routes()
 
         if not self.latest.unresolved:
             return answer.digest
@@ -138,7 +138,7 @@ class RouteFeed(MarathonFollower):
         # This differs from every real digest, so Marathon answers at once and the names are looked up again.
         return "unresolved"
 
-    async def _with_addresses(self, routes: list[IngressRoute], answer: _RoutesAnswer) -> FedRoutes:
+    async def _resolve_routes(self, routes: list[IngressRoute], answer: _RoutesAnswer) -> FedRoutes:
         """Return the routes with only the tasks that should get traffic, and with IP addresses for their agents.
 
         A task whose agent's name cannot be resolved is left out, and reported as a problem of its app.
@@ -146,13 +146,13 @@ class RouteFeed(MarathonFollower):
         in_use = {upstream.task for route in self.routes for upstream in route.upstreams}
         agents = {upstream.host for route in routes for upstream in route.upstreams}
         names = [agent for agent in agents if not _is_plain_address(agent)]
-        addresses = dict(zip(names, await asyncio.gather(*map(self._resolve, names)), strict=True))
+        addresses = dict(zip(names, await asyncio.gather(*map(self._resolve_agent, names)), strict=True))
 
         local_tasks: dict[str, frozenset[str]] = {}
         fed = FedRoutes([], answer.problems, {}, answer.revisions, local_tasks)
         for route in routes:
             upstreams = []
-            for upstream in usable(route.upstreams, in_use):
+            for upstream in select_upstreams(route.upstreams, in_use):
                 if upstream.host not in addresses:
                     upstreams.append(upstream)
                 elif agent_addresses := addresses[upstream.host]:
@@ -165,7 +165,7 @@ class RouteFeed(MarathonFollower):
             fed.routes.append(msgspec.structs.replace(route, upstreams=tuple(upstreams)))
         return fed
 
-    async def _store(self) -> None:
+    async def _store_routes(self) -> None:
         self._file = Path(self._settings().work_dir) / self._file.name
         self._stored = self.routes
         try:
@@ -173,7 +173,7 @@ class RouteFeed(MarathonFollower):
         except OSError as error:
             self.trouble = f"cannot write {self._file}: {error.strerror}"
 
-    async def _resolve(self, host: str) -> HostAddresses | None:
+    async def _resolve_agent(self, host: str) -> HostAddresses | None:
         """Return the IP addresses of an agent. If the lookup fails, return its last known ones, or None."""
         own_address = self._settings().own_address
         try:
@@ -184,7 +184,7 @@ class RouteFeed(MarathonFollower):
         return self._addresses.get(host)
 
 
-async def _with_loopback_tasks(resolved: FedRoutes) -> FedRoutes:
+async def _redirect_loopback_tasks(resolved: FedRoutes) -> FedRoutes:
     """Return the routes with a loopback address for each task on this host that listens only there."""
     if not resolved.local_tasks:
         return resolved
@@ -195,7 +195,7 @@ async def _with_loopback_tasks(resolved: FedRoutes) -> FedRoutes:
     return resolved._replace(routes=routes, loopback_only=loopback_only)
 
 
-def _decoded(raw_routes: list[msgspec.Raw]) -> Iterator[IngressRoute]:
+def _decode_routes(raw_routes: list[msgspec.Raw]) -> Iterator[IngressRoute]:
     """Decode each route separately, and skip invalid ones, so that one bad route does not hide the others."""
     for raw in raw_routes:
         try:

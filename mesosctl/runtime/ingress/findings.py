@@ -14,8 +14,8 @@ import msgspec
 
 from mesosctl.runtime.ingress.certificate_list import is_address
 from mesosctl.runtime.ingress.plan import ProxyPlan
-from mesosctl.runtime.ingress.proofs import Disproof, ServedName, ServedNames, disprove_route
-from mesosctl.runtime.ingress.reachability import TaskAddress, TaskContact, contact_error
+from mesosctl.runtime.ingress.proofs import ProbeFailure, ServedName, ServedNames, find_route_failure
+from mesosctl.runtime.ingress.reachability import TaskAddress, TaskContact, find_contact_error
 from mesosctl.runtime.ingress.settings import IngressIdentity
 from mesosctl.runtime.ingress.trials import Trials
 from mesosctl.shared.marathon_model.answers.serving import IngressReport, RouteFault, UrlReason, route_key
@@ -29,8 +29,8 @@ class IngressFindings:
 
     def __init__(self, changed: asyncio.Event) -> None:
         self._served: ServedNames | None = None
-        self._names = Trials[ServedName, Disproof](self._disprove, changed)
-        self._tasks = Trials[TaskContact, str](contact_error, changed)
+        self._names = Trials[ServedName, ProbeFailure](self._test_name, changed)
+        self._tasks = Trials[TaskContact, str](find_contact_error, changed)
 
     def watch(
         self,
@@ -46,14 +46,16 @@ class IngressFindings:
         """
         self._served = served
         self._names.watch(set(served.names), doubted=[name for name in served.names if name.host in doubted_hosts])
-        contacts = {_contact(route, upstream) for route in _probed_routes(plan) for upstream in route.upstreams}
+        contacts = {
+            _make_task_contact(route, upstream) for route in _find_probed_routes(plan) for upstream in route.upstreams
+        }
         self._tasks.watch(contacts, doubted=[contact for contact in contacts if contact.address in doubted_tasks])
 
     def stop(self) -> None:
         self._names.watch(set())
         self._tasks.watch(set())
 
-    def report(
+    def make_report(
         self, plan: ProxyPlan, identity: IngressIdentity, refusal: str, failed_orders: dict[str, str]
     ) -> IngressReport:
         """Return the report for Marathon: which revision of each route this host serves, and with which faults.
@@ -62,18 +64,20 @@ class IngressFindings:
         orders that have failed.
         """
         settings = plan.settings
-        keys = {_key(route) for route in plan.fed.routes}
+        keys = {_make_route_key(route) for route in plan.fed.routes}
         revisions = {key: revision for key, revision in (plan.fed.revisions or {}).items() if key in keys}
         # An empty digest of the tasks tells Marathon that the route's tests have not finished yet.
-        for key in revisions.keys() & map(_key, self._untried_routes(plan)):
+        for key in revisions.keys() & map(_make_route_key, self._find_untried_routes(plan)):
             revisions[key] = msgspec.structs.replace(revisions[key], tasks="")
 
         faults: dict[str, list[RouteFault]] = {}
-        for route, fault in (*plan.route_faults(), *self._name_faults(plan), *self._task_faults(plan)):
-            faults.setdefault(_key(route), []).append(fault)
+        for route, fault in (*plan.route_faults(), *self._find_name_faults(plan), *self._find_task_faults(plan)):
+            faults.setdefault(_make_route_key(route), []).append(fault)
         for key, upstreams in plan.fed.unresolved.items():
             for upstream in upstreams:
-                faults.setdefault(key, []).append(_unreachable(upstream.task, f"cannot resolve {upstream.host}"))
+                faults.setdefault(key, []).append(
+                    _make_unreachable_fault(upstream.task, f"cannot resolve {upstream.host}")
+                )
 
         return IngressReport(
             host=identity.name,
@@ -88,63 +92,63 @@ class IngressFindings:
             revisions=revisions,
             faults={key: tuple(route_faults) for key, route_faults in faults.items()},
             loopback_only={key: tuple(task.task for task in tasks) for key, tasks in plan.fed.loopback_only.items()},
-            uncertified=frozenset(_uncertified(plan)),
+            uncertified=frozenset(_find_uncertified_names(plan)),
             certified=tuple(plan.certificates.by_name) if settings.has_https and not settings.acme else None,
             failed_orders=failed_orders,
             refusal=refusal[:_LONGEST_MESSAGE],
         )
 
-    def troubles(self, plan: ProxyPlan) -> list[str]:
+    def list_host_troubles(self, plan: ProxyPlan) -> list[str]:
         """Return messages about what is wrong with this ingress host itself, as opposed to single apps."""
         disproofs = self._names.failures.values()
         return [*plan.troubles, *sorted(disproof.message for disproof in disproofs if not disproof.is_taken)]
 
-    def problems(self, plan: ProxyPlan, host: str) -> list[str]:
+    def list_app_problems(self, plan: ProxyPlan, host: str) -> list[str]:
         """Return messages about the problems of single apps, as seen from the ingress host named `host`.
 
         Problems that keep clients from reaching an app come first, because `mesosctl status` shows only a few.
         """
         unreachable: dict[IngressRoute, list[RouteFault]] = {}
-        for route, fault in self._task_faults(plan):
+        for route, fault in self._find_task_faults(plan):
             unreachable.setdefault(route, []).append(fault)
 
         outages = [
             f"{route.app}: {host} cannot reach {len(faults)} of its {len(route.upstreams)} tasks: {faults[0].message}"
             for route, faults in unreachable.items()
         ]
-        outages += [f"{route.app}: {fault.message}" for route, fault in self._name_faults(plan)]
+        outages += [f"{route.app}: {fault.message}" for route, fault in self._find_name_faults(plan)]
         outages += [f"{route.app}: {fault.message}" for route, fault in plan.route_faults() if not fault.host_name]
 
         other_problems = [f"{app}: {note}" for app, notes in plan.fed.problems.items() for note in notes]
         return [*sorted(outages), *sorted(other_problems)]
 
-    async def _disprove(self, name: ServedName) -> Disproof | None:
+    async def _test_name(self, name: ServedName) -> ProbeFailure | None:
         assert self._served is not None
-        return await disprove_route(self._served, name)
+        return await find_route_failure(self._served, name)
 
-    def _untried_routes(self, plan: ProxyPlan) -> Iterator[IngressRoute]:
+    def _find_untried_routes(self, plan: ProxyPlan) -> Iterator[IngressRoute]:
         """Yield the routes with a host name or a task that has not been tested yet."""
-        yield from (route for route, _ in _routes_with(plan, self._names.untried))
-        for route in _probed_routes(plan) if self._tasks.untried else ():
-            if any(_contact(route, upstream) in self._tasks.untried for upstream in route.upstreams):
+        yield from (route for route, _ in _find_routes_for_names(plan, self._names.untried))
+        for route in _find_probed_routes(plan) if self._tasks.untried else ():
+            if any(_make_task_contact(route, upstream) in self._tasks.untried for upstream in route.upstreams):
                 yield route
 
-    def _name_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
+    def _find_name_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
         """Yield a route and a fault for each host name that has failed its test."""
-        for route, name in _routes_with(plan, self._names.failures.keys()):
+        for route, name in _find_routes_for_names(plan, self._names.failures.keys()):
             disproof = self._names.failures[name]
             reason = UrlReason.TAKEN if disproof.is_taken else UrlReason.MISROUTED
             yield route, RouteFault(reason=reason, message=disproof.message[:_LONGEST_MESSAGE], host_name=name.host)
 
-    def _task_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
+    def _find_task_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
         """Yield a route and a fault for each task that this host cannot reach."""
-        for route in _probed_routes(plan) if self._tasks.failures else ():
+        for route in _find_probed_routes(plan) if self._tasks.failures else ():
             for upstream in route.upstreams:
-                if error := self._tasks.failures.get(_contact(route, upstream)):
-                    yield route, _unreachable(upstream.task, f"{error} at {upstream.host}:{upstream.port}")
+                if error := self._tasks.failures.get(_make_task_contact(route, upstream)):
+                    yield route, _make_unreachable_fault(upstream.task, f"{error} at {upstream.host}:{upstream.port}")
 
 
-def busy_ports(plan: ProxyPlan, holders: Mapping[int, str]) -> list[dict[str, object]]:
+def list_busy_ports(plan: ProxyPlan, holders: Mapping[int, str]) -> list[dict[str, object]]:
     """Return the service ports that other programs occupy, each with its app and that program."""
     return [
         {"app": route.app, "port": fault.port, "program": holders[fault.port]}
@@ -153,11 +157,11 @@ def busy_ports(plan: ProxyPlan, holders: Mapping[int, str]) -> list[dict[str, ob
     ]
 
 
-def _key(route: IngressRoute) -> str:
+def _make_route_key(route: IngressRoute) -> str:
     return route_key(route.app, route.index)
 
 
-def _routes_with(plan: ProxyPlan, names: Collection[ServedName]) -> Iterator[tuple[IngressRoute, ServedName]]:
+def _find_routes_for_names(plan: ProxyPlan, names: Collection[ServedName]) -> Iterator[tuple[IngressRoute, ServedName]]:
     """Yield each served route that has one of `names`, with that name.
 
     Several routes can have the same name if they belong to one deployment group.
@@ -169,15 +173,15 @@ def _routes_with(plan: ProxyPlan, names: Collection[ServedName]) -> Iterator[tup
                 yield route, by_url[url]
 
 
-def _probed_routes(plan: ProxyPlan) -> Iterator[IngressRoute]:
+def _find_probed_routes(plan: ProxyPlan) -> Iterator[IngressRoute]:
     """Yield the served routes whose tasks Marathon wants the ingress hosts to test."""
     revisions = plan.fed.revisions or {}
     for route in plan.served:
-        if (revision := revisions.get(_key(route))) and revision.probed:
+        if (revision := revisions.get(_make_route_key(route))) and revision.probed:
             yield route
 
 
-def _contact(route: IngressRoute, upstream: Upstream) -> TaskContact:
+def _make_task_contact(route: IngressRoute, upstream: Upstream) -> TaskContact:
     """Return how to test a task: with a request if its route says which protocol it speaks, or else by connecting."""
     address = (upstream.host, upstream.port)
     if route.hosts:
@@ -185,16 +189,16 @@ def _contact(route: IngressRoute, upstream: Upstream) -> TaskContact:
     return TaskContact(address, "h2" if route.protocol == "h2" else "")
 
 
-def _unreachable(task: str, message: str) -> RouteFault:
+def _make_unreachable_fault(task: str, message: str) -> RouteFault:
     return RouteFault(reason=UrlReason.TASKS_UNREACHABLE, message=message[:_LONGEST_MESSAGE], task=task)
 
 
-def _uncertified(plan: ProxyPlan) -> Iterator[str]:
+def _find_uncertified_names(plan: ProxyPlan) -> Iterator[str]:
     """Yield the served host names for which there is no certificate, and for which none is ordered by ACME."""
     settings = plan.settings
     if not settings.has_https:
         return
     for name in (host for backend in plan.backends for host in backend.route.hosts):
         is_ordered = settings.acme and settings.acme.allows(name)
-        if not (is_ordered or is_address(name) or plan.certificates.certifying(name)):
+        if not (is_ordered or is_address(name) or plan.certificates.find_matching(name)):
             yield name

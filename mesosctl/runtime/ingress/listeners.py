@@ -28,7 +28,7 @@ class _ListeningSocket(NamedTuple):
 
 def is_available(address: str) -> bool:
     """Check whether this host can listen at `address`. It cannot at `::` if IPv6 is switched off."""
-    return address != "::" or not _bind_error("::1", 0)
+    return address != "::" or not _try_bind("::1", 0)
 
 
 def is_busy(addresses: Iterable[str], port: int) -> bool:
@@ -36,19 +36,19 @@ def is_busy(addresses: Iterable[str], port: int) -> bool:
 
     `haproxy -c` does not notice such a port, and the reload would then fail for all apps.
     """
-    return any(_bind_error(address, port) == errno.EADDRINUSE for address in addresses)
+    return any(_try_bind(address, port) == errno.EADDRINUSE for address in addresses)
 
 
-def listener(port: int) -> str:
+def describe_listener(port: int) -> str:
     """Return the program that listens on a port, such as `nginx (pid 812)`, or "another program" if it is unknown.
 
     This is slow, because it reads the file descriptors of all processes.
     """
-    sockets = {f"socket:[{listening.inode}]" for listening in _listening_sockets() if listening.port == port}
+    sockets = {f"socket:[{listening.inode}]" for listening in _read_listening_sockets() if listening.port == port}
     for process in Path("/proc").glob("[0-9]*") if sockets else ():
         # The process may have exited meanwhile.
         with suppress(OSError):
-            if any(_target(descriptor) in sockets for descriptor in (process / "fd").iterdir()):
+            if any(_read_descriptor_link(descriptor) in sockets for descriptor in (process / "fd").iterdir()):
                 name = "".join(filter(str.isprintable, (process / "comm").read_text(errors="replace")))
                 return f"{name} (pid {process.name})"
     return "another program"
@@ -56,10 +56,10 @@ def listener(port: int) -> str:
 
 def listening_addresses() -> set[tuple[str, int]]:
     """Return the address and the port of each listening TCP socket of this host."""
-    return {(listening.address, listening.port) for listening in _listening_sockets()}
+    return {(listening.address, listening.port) for listening in _read_listening_sockets()}
 
 
-def _listening_sockets() -> Iterator[_ListeningSocket]:
+def _read_listening_sockets() -> Iterator[_ListeningSocket]:
     for table in ("tcp", "tcp6"):
         with suppress(OSError), Path("/proc/net", table).open(encoding="ascii") as lines:  # IPv6 may be switched off
             next(lines, None)  # the titles of the columns
@@ -81,7 +81,7 @@ def _decode_address(hexadecimal: str) -> str:
     return str(address)
 
 
-def _target(descriptor: Path) -> str:
+def _read_descriptor_link(descriptor: Path) -> str:
     try:
         return str(descriptor.readlink())
     # The descriptor was closed meanwhile.
@@ -89,7 +89,7 @@ def _target(descriptor: Path) -> str:
         return ""
 
 
-def _bind_error(address: str, port: int) -> int | None:
+def _try_bind(address: str, port: int) -> int | None:
     """Listen on a port for a moment, and return the errno if that fails, or None if it works."""
     try:
         socket.create_server((address, port), family=socket.AF_INET6 if ":" in address else socket.AF_INET).close()

@@ -19,41 +19,45 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 _LONGEST_COMMON_NAME = 64
 
 
-def account_key() -> str:
+def generate_account_key() -> str:
     """Return a new key for an ACME account. It is RSA, because the ACME client dehydrated 0.7.0 accepts no other."""
-    return _text(rsa.generate_private_key(65537, 3072))
+    return _key_to_pem(rsa.generate_private_key(65537, 3072))
 
 
-def signing_request(name: str) -> tuple[str, str]:
+def create_signing_request(name: str) -> tuple[str, str]:
     """Return a certificate signing request for a host name, and its new private key."""
     key = ec.generate_private_key(ec.SECP256R1())
     request = (
         x509.CertificateSigningRequestBuilder()
-        .subject_name(_subject(name) if len(name) <= _LONGEST_COMMON_NAME else x509.Name([]))
+        .subject_name(_make_subject(name) if len(name) <= _LONGEST_COMMON_NAME else x509.Name([]))
         .add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), critical=False)
         .sign(key, hashes.SHA256())
     )
-    return request.public_bytes(serialization.Encoding.PEM).decode(), _text(key)
+    return request.public_bytes(serialization.Encoding.PEM).decode(), _key_to_pem(key)
 
 
 @functools.cache
 def self_signed() -> str:
     """Return a self-signed fallback certificate, followed by its key. It is created once per process."""
-    key, subject, now = ec.generate_private_key(ec.SECP256R1()), _subject("mesos-ingress fallback"), datetime.now(UTC)
+    key, subject, now = (
+        ec.generate_private_key(ec.SECP256R1()),
+        _make_subject("mesos-ingress fallback"),
+        datetime.now(UTC),
+    )
     builder = x509.CertificateBuilder(
         subject, subject, key.public_key(), x509.random_serial_number(), now - timedelta(1), now + timedelta(3650)
     )
-    return builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM).decode() + _text(key)
+    return builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM).decode() + _key_to_pem(key)
 
 
-def validity(chain: str) -> tuple[float, float]:
+def read_validity(chain: str) -> tuple[float, float]:
     """Return the start and end of the first certificate's validity, in seconds since the epoch. Raises ValueError."""
     certificate = x509.load_pem_x509_certificate(chain.encode())
     return certificate.not_valid_before_utc.timestamp(), certificate.not_valid_after_utc.timestamp()
 
 
 @functools.lru_cache(maxsize=256)
-def names(chain: str) -> frozenset[str]:
+def read_host_names(chain: str) -> frozenset[str]:
     """Return the first certificate's DNS names, including wildcards, or an empty set if they cannot be read."""
     try:
         extensions = x509.load_pem_x509_certificate(chain.encode()).extensions
@@ -68,17 +72,17 @@ def is_usable(chain: str, name: str) -> bool:
 
     A certificate that HAProxy refuses would block every reload.
     """
-    with _file_in_memory() as file:
+    with _open_memory_file() as file:
         file.write(chain)
         file.flush()
         try:
             ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(f"/proc/self/fd/{file.fileno()}")
         except ssl.SSLError:
             return False
-    return name in names(chain)
+    return name in read_host_names(chain)
 
 
-def _file_in_memory() -> IO[str]:
+def _open_memory_file() -> IO[str]:
     """Open a nameless file in memory, which works even if the disk is full.
 
     The Python of conda is built without `os.memfd_create`, so /dev/shm is the fallback.
@@ -88,10 +92,10 @@ def _file_in_memory() -> IO[str]:
     return tempfile.TemporaryFile("w", dir="/dev/shm")
 
 
-def _subject(name: str) -> x509.Name:
+def _make_subject(name: str) -> x509.Name:
     return x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
 
 
-def _text(key: ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey) -> str:
+def _key_to_pem(key: ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey) -> str:
     plain = serialization.NoEncryption()
     return key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, plain).decode()

@@ -40,22 +40,22 @@ class Planner:
         self.port_holders: dict[int, str] = {}
         """The other programs that occupy ports which the ingress needs, by port."""
 
-    def plan(self, settings: IngressSettings, fed: FedRoutes, running: ProxyPlan | None) -> ProxyPlan:
+    def make_plan(self, settings: IngressSettings, fed: FedRoutes, running: ProxyPlan | None) -> ProxyPlan:
         """Return the plan for the routes in `fed`: ports, backends, certificates, and what had to be left out.
 
         `running` is the plan that HAProxy serves now. Its ports do not count as occupied, and its tasks keep their
         server slots.
         """
         listening = running.listening if running else set()
-        ports, port_troubles = self._web_ports(settings, running.ports if running else WebPorts(), listening)
+        ports, port_troubles = self._choose_web_ports(settings, running.ports if running else WebPorts(), listening)
         current_slots = {backend.name: backend.slots for backend in (running.backends if running else ())}
         facts, fed_routes = settings.facts, {(route.app, route.index): route for route in fed.routes}
 
         backends, served, faults = [], [], {}
         for member in members(filter(facts.serves, fed.routes)):
             route = member.route
-            servable, route_faults = self._servable_part(member, settings, listening)
-            route_faults += _faults_of_host_names(route, port_troubles)
+            servable, route_faults = self._find_servable_part(member, settings, listening)
+            route_faults += _make_host_name_faults(route, port_troubles)
             if servable and (servable.port or servable.hosts):
                 slots = assign_slots(route, current_slots.get(backend_name(route), ()))
                 backends.append(ProxyBackend(servable, facts.is_public(route), slots))
@@ -64,7 +64,7 @@ class Planner:
             if route_faults:
                 faults[route_key(route.app, route.index)] = route_faults
 
-        certificates, certificate_troubles = self._certificates(settings, backends)
+        certificates, certificate_troubles = self._choose_certificates(settings, backends)
         return ProxyPlan(
             settings=settings,
             fed=fed,
@@ -76,7 +76,7 @@ class Planner:
             troubles=[*port_troubles, *certificate_troubles],
         )
 
-    def _servable_part(
+    def _find_servable_part(
         self, member: GroupMember, settings: IngressSettings, listening: set[int]
     ) -> tuple[IngressRoute | None, list[RouteFault]]:
         """Return the part of a route that can be served, without its tasks, and the faults that explain the rest.
@@ -85,7 +85,7 @@ class Planner:
         """
         servable = _replace(member.own_part, instances=0, upstreams=())
         faults = []
-        if member.route.port and (fault := self._port_fault(settings, member.route.port, listening)):
+        if member.route.port and (fault := self._find_port_fault(settings, member.route.port, listening)):
             servable = _replace(servable, port=None)
             faults.append(fault)
 
@@ -94,16 +94,16 @@ class Planner:
             return None, [*faults, RouteFault(reason=UrlReason.REFUSED, message=message)]
         return servable, faults
 
-    def _port_fault(self, settings: IngressSettings, port: int, listening: set[int]) -> RouteFault | None:
+    def _find_port_fault(self, settings: IngressSettings, port: int, listening: set[int]) -> RouteFault | None:
         """Return why a service port cannot be opened, or None if it can."""
         if not settings.allows(port):
             message = f"port {port} is not a free one of ingress.service_ports"
             return RouteFault(reason=UrlReason.PORT_NOT_ALLOWED, message=message, port=port)
-        if conflict := self._occupation(settings, port, listening):
+        if conflict := self._describe_port_conflict(settings, port, listening):
             return RouteFault(reason=UrlReason.PORT_IN_USE, message=conflict, port=port)
         return None
 
-    def _web_ports(
+    def _choose_web_ports(
         self, settings: IngressSettings, current: WebPorts, listening: set[int]
     ) -> tuple[WebPorts, list[str]]:
         """Return the HTTP and HTTPS ports to listen on, and a message for each one that another program occupies.
@@ -113,23 +113,23 @@ class Planner:
         configured = WebPorts(settings.http_port, settings.https_port if settings.has_https else None)
         ports, troubles = [], []
         for port, previous in zip(configured, current, strict=True):
-            if port and (occupation := self._occupation(settings, port, listening)):
+            if port and (occupation := self._describe_port_conflict(settings, port, listening)):
                 ports.append(None if previous in configured else previous)
                 troubles.append(occupation)
             else:
                 ports.append(port)
         return WebPorts(*ports), troubles
 
-    def _occupation(self, settings: IngressSettings, port: int, listening: set[int]) -> str:
+    def _describe_port_conflict(self, settings: IngressSettings, port: int, listening: set[int]) -> str:
         """Return a message that names the other program which occupies a port, or "" if none does."""
         if port in listening or not listeners.is_busy(settings.addresses, port):
             self.port_holders.pop(port, None)
             return ""
         if port not in self.port_holders:
-            self.port_holders[port] = listeners.listener(port)
+            self.port_holders[port] = listeners.describe_listener(port)
         return f"port {port} is in use by {self.port_holders[port]}"
 
-    def _certificates(
+    def _choose_certificates(
         self, settings: IngressSettings, backends: list[ProxyBackend]
     ) -> tuple[CertificateChoice, list[str]]:
         """Return the certificate for each host name, and messages about the certificates that cannot be used."""
@@ -154,7 +154,7 @@ class Planner:
         return certificate_list.choose(files, issued, time.time()), troubles
 
 
-def _faults_of_host_names(route: IngressRoute, port_troubles: list[str]) -> list[RouteFault]:
+def _make_host_name_faults(route: IngressRoute, port_troubles: list[str]) -> list[RouteFault]:
     """Return a fault for each host name of a route and each web port that is occupied."""
     return [
         RouteFault(reason=UrlReason.PORT_IN_USE, message=trouble, host_name=host)

@@ -53,7 +53,7 @@ class ProofFault(StrEnum):
     TASK = "task"
 
 
-class Disproof(NamedTuple):
+class ProbeFailure(NamedTuple):
     """Describes why a host name failed its test."""
 
     fault: ProofFault
@@ -90,7 +90,7 @@ class ServedNames(msgspec.Struct, frozen=True, kw_only=True):
     """The `route_key` of each route that has no tasks."""
 
 
-class _HeadOfAnswer(NamedTuple):
+class _ProbeResponse(NamedTuple):
     """The HTTP status of a probe, the key of the route that answered, and the SHA-256 of the certificate."""
 
     status: int
@@ -98,7 +98,7 @@ class _HeadOfAnswer(NamedTuple):
     certificate: str
 
 
-def served_names(plan: ProxyPlan, token: str) -> ServedNames:
+def list_served_names(plan: ProxyPlan, token: str) -> ServedNames:
     """Return every host name and path that `plan` serves, with the address and token for probing them."""
     has_https, certificates = plan.ports.https is not None, plan.certificates
     names = [
@@ -108,7 +108,7 @@ def served_names(plan: ProxyPlan, token: str) -> ServedNames:
             host=host,
             path=path,
             certificate=certificates.served_for(host).fingerprint if has_https else "",
-            certified=has_https and certificates.certifying(host) is not None,
+            certified=has_https and certificates.find_matching(host) is not None,
         )
         for route in (backend.route for backend in plan.backends)
         for host in route.hosts
@@ -126,16 +126,16 @@ def served_names(plan: ProxyPlan, token: str) -> ServedNames:
     )
 
 
-async def disprove_route(served: ServedNames, name: ServedName) -> Disproof | None:
+async def find_route_failure(served: ServedNames, name: ServedName) -> ProbeFailure | None:
     """Return why a name does not get its certificate and backend at every open port, or None if it does.
 
     A failed probe is repeated twice before it counts.
     """
     for pause in _PAUSES:
-        if not await _wrong_route(served, name):
+        if not await _probe_route(served, name):
             return None
         await asyncio.sleep(pause)
-    return await _wrong_route(served, name)
+    return await _probe_route(served, name)
 
 
 async def probe_all(served: ServedNames) -> list[dict[str, object]]:
@@ -147,47 +147,49 @@ async def probe_all(served: ServedNames) -> list[dict[str, object]]:
 
     async def probe(name: ServedName) -> dict[str, object]:
         async with semaphore:
-            failure = await disprove_route(served, name)
+            failure = await find_route_failure(served, name)
             if not failure and route_key(name.app, name.index) in routes_without_tasks:
-                failure = Disproof(ProofFault.NO_TASK, f"{name.url} has no ready task")
-            failure = failure or await _silent_tasks(served, name)
+                failure = ProbeFailure(ProofFault.NO_TASK, f"{name.url} has no ready task")
+            failure = failure or await _probe_task(served, name)
         fault, message = (failure.fault, failure.message) if failure else ("", "")
         return {**msgspec.structs.asdict(name), "fault": fault, "message": message}
 
     return await asyncio.gather(*map(probe, served.names))
 
 
-async def _wrong_route(served: ServedNames, name: ServedName) -> Disproof | None:
+async def _probe_route(served: ServedNames, name: ServedName) -> ProbeFailure | None:
     """Probe a name once at each open port, and return the first failure, or None."""
     for port in filter(None, served.ports):
         try:
-            response = await _request(served, port, name, ProbeDepth.ROUTE)
+            response = await _send_probe(served, port, name, ProbeDepth.ROUTE)
         except OSError as error:
-            return Disproof(ProofFault.CONNECTION, f"{name.url} fails at port {port}: {_reason(error)}")
+            return ProbeFailure(ProofFault.CONNECTION, f"{name.url} fails at port {port}: {_describe_error(error)}")
         if port == served.ports.https and response.certificate != name.certificate:
-            return Disproof(ProofFault.CERTIFICATE, f"{name.host} gets another certificate than the one chosen for it")
+            return ProbeFailure(
+                ProofFault.CERTIFICATE, f"{name.host} gets another certificate than the one chosen for it"
+            )
         if not response.route:
-            return Disproof(ProofFault.ROUTE, f"requests for {name.url} reach no app (status {response.status})")
+            return ProbeFailure(ProofFault.ROUTE, f"requests for {name.url} reach no app (status {response.status})")
         if response.route != route_key(name.app, name.index):
             app, _, index = response.route.rpartition(":")
-            return Disproof(
+            return ProbeFailure(
                 ProofFault.ROUTE, f"requests for {name.url} go to {app} (port index {index})", is_taken=True
             )
     return None
 
 
-async def _silent_tasks(served: ServedNames, name: ServedName) -> Disproof | None:
+async def _probe_task(served: ServedNames, name: ServedName) -> ProbeFailure | None:
     """Send a probe to a task behind a name, and return the failure if none answers."""
     if not (port := served.ports.https or served.ports.http):
-        return Disproof(ProofFault.CONNECTION, "the ports of HTTP and HTTPS are closed")
+        return ProbeFailure(ProofFault.CONNECTION, "the ports of HTTP and HTTPS are closed")
     try:
-        status = (await _request(served, port, name, ProbeDepth.TASK)).status
+        status = (await _send_probe(served, port, name, ProbeDepth.TASK)).status
     except OSError as error:
-        return Disproof(ProofFault.TASK, f"no task answers at {name.url}: {_reason(error)}")
-    return None if status == 204 else Disproof(ProofFault.TASK, f"no task answers at {name.url}: status {status}")
+        return ProbeFailure(ProofFault.TASK, f"no task answers at {name.url}: {_describe_error(error)}")
+    return None if status == 204 else ProbeFailure(ProofFault.TASK, f"no task answers at {name.url}: status {status}")
 
 
-async def _request(served: ServedNames, port: int, name: ServedName, depth: ProbeDepth) -> _HeadOfAnswer:
+async def _send_probe(served: ServedNames, port: int, name: ServedName, depth: ProbeDepth) -> _ProbeResponse:
     """Send one probe to HAProxy at `port`, and return its response. Raises OSError if there is none."""
     tls, server_name = (client_context(), name.host) if port == served.ports.https else (None, None)
     request_lines = (f"OPTIONS {name.path} HTTP/1.1", f"host: {name.host}", f"{PROBE_HEADER}: {depth}-{served.token}")
@@ -205,7 +207,7 @@ async def _request(served: ServedNames, port: int, name: ServedName, depth: Prob
     if not (status := re.match(r"HTTP/1\.[01] (\d{3})", head)):
         raise ConnectionError("no answer in HTTP")
     route = re.search(rf"(?im)^{ROUTE_HEADER}: (\S+)", head)
-    return _HeadOfAnswer(int(status[1]), route[1] if route else "", hashlib.sha256(certificate).hexdigest())
+    return _ProbeResponse(int(status[1]), route[1] if route else "", hashlib.sha256(certificate).hexdigest())
 
 
 @functools.cache
@@ -217,5 +219,5 @@ def client_context() -> ssl.SSLContext:
     return client_tls.create_unverified_context()
 
 
-def _reason(error: OSError) -> str:
+def _describe_error(error: OSError) -> str:
     return str(error) or "no answer in time"

@@ -18,7 +18,7 @@ TaskAddress = tuple[str, int]
 
 _CONNECT_SECONDS = 2.0
 _ANSWER_SECONDS = 1.0
-_MOST_BYTES = 65536
+_MAX_READ_BYTES = 65536
 _EMPTY_SETTINGS = b"\0\0\0\x04\0\0\0\0\0"
 _HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + _EMPTY_SETTINGS
 _HTTP2_ANSWER = re.compile(rb"...[\x04\x07].\0\0\0\0", re.DOTALL)
@@ -36,13 +36,13 @@ class TaskContact(NamedTuple):
     host_name: str = ""
 
 
-async def contact_error(contact: TaskContact) -> str | None:
+async def find_contact_error(contact: TaskContact) -> str | None:
     """Test a task, and return a short description of what is wrong, or None if it passes."""
     try:
         if contact.protocol == "h2":
-            return await _http2_error(contact)
+            return await _find_http2_error(contact)
         if contact.protocol == "http1":
-            return await _http1_error(contact)
+            return await _find_http1_error(contact)
         await _exchange(contact.address, b"", enough=0)
     except TimeoutError:
         return "no answer"
@@ -51,7 +51,7 @@ async def contact_error(contact: TaskContact) -> str | None:
     return None
 
 
-async def _http2_error(contact: TaskContact) -> str | None:
+async def _find_http2_error(contact: TaskContact) -> str | None:
     """Return an error if the task answers the HTTP/2 preface with something that is not HTTP/2."""
     answer = await _exchange(contact.address, _HTTP2_PREFACE, enough=len(_EMPTY_SETTINGS))
     if answer is None or _HTTP2_ANSWER.match(answer):
@@ -59,7 +59,7 @@ async def _http2_error(contact: TaskContact) -> str | None:
     return "TLS instead of plain HTTP/2" if await _speaks_tls(contact) else "no answer in HTTP/2"
 
 
-async def _http1_error(contact: TaskContact) -> str | None:
+async def _find_http1_error(contact: TaskContact) -> str | None:
     """Return an error if the task turns out to speak TLS or HTTP/2 instead of plain HTTP/1.
 
     An app may refuse or drop this one test request. A bad response alone is therefore no error. It only becomes one if
@@ -68,7 +68,7 @@ async def _http1_error(contact: TaskContact) -> str | None:
     request = (
         f"OPTIONS / HTTP/1.1\r\nHost: {contact.host_name}\r\nUser-Agent: mesos-ingress\r\nConnection: close\r\n\r\n"
     )
-    answer = await _exchange(contact.address, request.encode(), enough=_MOST_BYTES)
+    answer = await _exchange(contact.address, request.encode(), enough=_MAX_READ_BYTES)
     if answer is None or _USUAL_HTTP1_ANSWER.match(answer):
         return None
 
@@ -94,7 +94,7 @@ async def _exchange(address: TaskAddress, message: bytes, *, enough: int) -> byt
         writer.write(message)
         try:
             async with asyncio.timeout(_ANSWER_SECONDS):
-                while len(answer) < enough and (part := await reader.read(_MOST_BYTES)):
+                while len(answer) < enough and (part := await reader.read(_MAX_READ_BYTES)):
                     answer += part
         except TimeoutError:
             return answer or None

@@ -30,7 +30,7 @@ class IngressReporter:
         self._changed = asyncio.Event()
         self._failure = ""
 
-    def offer(self, report: IngressReport | None) -> None:
+    def set_report(self, report: IngressReport | None) -> None:
         """Replace the report to send. None means that nothing is sent, because an older Marathon accepts no reports."""
         if report != self._report:
             self._report = report
@@ -43,14 +43,14 @@ class IngressReporter:
                 await asyncio.wait_for(self._changed.wait(), REPORT_SECONDS)
             self._changed.clear()
             if self._report and (connection := self._follower.connection):
-                failure = await _send(connection.session, connection.url, self._report)
+                failure = await _send_report(connection.session, connection.url, self._report)
                 if failure and failure != self._failure:
                     log.warning("cannot report to Marathon at %s: %s", connection.url, failure)
                 self._failure = failure
             await asyncio.sleep(_PAUSE_SECONDS)
 
 
-async def _send(session: aiohttp.ClientSession, url: str, report: IngressReport) -> str:
+async def _send_report(session: aiohttp.ClientSession, url: str, report: IngressReport) -> str:
     """Post a report to the Marathon at `url`. Return the reason if that fails, and "" otherwise."""
     body, headers = msgspec.json.encode(report), {"Content-Type": "application/json"}
     try:

@@ -106,7 +106,7 @@ class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
     def allows(self, port: int) -> bool:
         """Check whether an app may use `port` as its service port."""
         web_ports = ((self.http_port, self.http_port), (self.https_port, self.https_port))
-        return _within(port, self.service_ports) and not _within(port, (*self.reserved_ports, *web_ports))
+        return _is_in_ranges(port, self.service_ports) and not _is_in_ranges(port, (*self.reserved_ports, *web_ports))
 
 
 class IngressIdentity(msgspec.Struct, frozen=True, kw_only=True):
@@ -155,5 +155,5 @@ def read_identity(settings_file: Path, settings: IngressSettings) -> IngressIden
         return IngressIdentity(name=name, address=next(specific, name))
 
 
-def _within(port: int, ranges: tuple[tuple[int, int], ...]) -> bool:
+def _is_in_ranges(port: int, ranges: tuple[tuple[int, int], ...]) -> bool:
     return any(first <= port <= last for first, last in ranges)

@@ -61,18 +61,18 @@ class Trials(Generic[Subject, Failure]):
 
     async def _try_until_success(self, subject: Subject) -> None:
         retries = 0
-        while failure := await self._try(subject):
-            self._note(subject, failure)
+        while failure := await self._try_once(subject):
+            self._record_result(subject, failure)
             retries += 1
             await asyncio.sleep(_QUICK_SECONDS if retries <= _QUICK_RETRIES else _SLOW_SECONDS)
-        self._note(subject, None)
+        self._record_result(subject, None)
         del self._running[subject]
 
-    async def _try(self, subject: Subject) -> Failure | None:
+    async def _try_once(self, subject: Subject) -> Failure | None:
         async with self._first_attempts if subject in self.untried else self._retries:
             return await self._attempt(subject)
 
-    def _note(self, subject: Subject, failure: Failure | None) -> None:
+    def _record_result(self, subject: Subject, failure: Failure | None) -> None:
         is_news = subject in self.untried or failure != self.failures.get(subject)
         self.untried.discard(subject)
         if failure:

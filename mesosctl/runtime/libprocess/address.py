@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from mesosctl.runtime.addresses import address_text
+from mesosctl.runtime.addresses import format_host_and_port
 
 _MAX_PORT = 65535
 
@@ -18,7 +18,7 @@ class Pid(NamedTuple):
     port: int
 
     def __str__(self) -> str:
-        return f"{self.id}@{address_text(self.host, self.port)}"
+        return f"{self.id}@{format_host_and_port(self.host, self.port)}"
 
 
 def parse_pid(text: str) -> Pid:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from mesosctl.runtime.addresses import address_text
+from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.libprocess.inbox import Incoming
 from mesosctl.runtime.libprocess.link import Link, connect
 from mesosctl.runtime.tls import Client
@@ -39,7 +39,7 @@ class Dialer:
         sender's host name, for checking its certificate. `ended` is called once, when either side has ended the
         connection.
         """
-        own_address = f"{process or message.receiver}@{self._advertised or address_text(*message.reached)}"
+        own_address = f"{process or message.receiver}@{self._advertised or format_host_and_port(*message.reached)}"
         context, tls_name = None, None
         if message.secure and self._tls:
             context, tls_name = self._tls.context, self._tls.name(hostname)

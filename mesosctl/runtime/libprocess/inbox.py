@@ -114,7 +114,7 @@ class Inbox(asyncio.Protocol):
         self._trust = trust
         self._receive = receive
         self._buffer = bytearray()
-        self._reading = self._read()
+        self._parser = self._parse_messages()
         self._waiting: deque[Incoming] = deque()
         self._waiting_bytes = 0
         self._handling: asyncio.Task[None] | None = None
@@ -127,27 +127,27 @@ class Inbox(asyncio.Protocol):
         self._transport = transport
         self._peer = (transport.get_extra_info("peername") or ("?",))[0]
         self._reached = transport.get_extra_info("sockname")[:2]
-        next(self._reading)
+        next(self._parser)
 
     def data_received(self, data: bytes) -> None:
         """Parse the messages that are now complete, start handling them, and pause reading if too many wait."""
         assert self._transport
         self._buffer += data
         try:
-            self._reading.send(None)
+            self._parser.send(None)
         except MessageError as error:
             log.warning("Closing the connection of a driver at %s: %s", self._peer, error)
             self._transport.write(_REFUSED)
             self._transport.close()
 
         if self._waiting and self._handling is None:
-            self._handling = keep_running(self._handle)
+            self._handling = keep_running(self._handle_messages)
 
         is_full = len(self._waiting) > _MAX_WAITING or self._waiting_bytes > MAX_BODY_BYTES
         if is_full and not self._transport.is_closing():
             self._transport.pause_reading()
 
-    async def _handle(self) -> None:
+    async def _handle_messages(self) -> None:
         """Handle the waiting messages in order, and then resume reading."""
         while self._waiting:
             message = self._waiting.popleft()
@@ -162,14 +162,14 @@ class Inbox(asyncio.Protocol):
         if self._transport and not self._transport.is_closing():
             self._transport.resume_reading()
 
-    def _read(self) -> Generator[None, None, None]:
+    def _parse_messages(self) -> Generator[None, None, None]:
         """Parse messages from the buffer forever, and queue them. Raises MessageError.
 
         This generator, like its helpers, yields whenever it needs more data. `data_received` then resumes it.
         """
         yield
         while True:
-            head = yield from self._until(b"\r\n\r\n", MAX_HEAD_BYTES)
+            head = yield from self._read_until(b"\r\n\r\n", MAX_HEAD_BYTES)
             request_line, *header_lines = head.decode("latin-1").split("\r\n")
             headers = {
                 name.strip().lower(): value.strip()
@@ -179,12 +179,12 @@ class Inbox(asyncio.Protocol):
                 raise MessageError(f"'{request_line[:200]}' is not a message")
 
             if "chunked" in headers.get("transfer-encoding", "").lower():
-                body = yield from self._chunks()
+                body = yield from self._read_chunked_body()
             else:
-                body = yield from self._exactly(_size(headers.get("content-length", "0"), 10))
-            self._accept(request_line.split(" ")[1], headers, body)
+                body = yield from self._read_exactly(_parse_size(headers.get("content-length", "0"), 10))
+            self._queue_message(request_line.split(" ")[1], headers, body)
 
-    def _accept(self, path: str, headers: dict[str, str], body: bytes) -> None:
+    def _queue_message(self, path: str, headers: dict[str, str], body: bytes) -> None:
         """Check the headers of a parsed request, queue it as a message, and respond with 202. Raises MessageError."""
         # Only browsers send these headers. A web page must not be able to pose as a driver.
         if "origin" in headers or "sec-fetch-site" in headers:
@@ -218,19 +218,21 @@ class Inbox(asyncio.Protocol):
         self._waiting_bytes += len(body)
         self._transport.write(_ACCEPTED)
 
-    def _chunks(self) -> Generator[None, None, bytes]:
+    def _read_chunked_body(self) -> Generator[None, None, bytes]:
         """Read a body in HTTP's chunked encoding, and return its content."""
         body = bytearray()
-        while size := _size((yield from self._until(b"\r\n", _MAX_LINE_BYTES)).decode("latin-1").partition(";")[0], 16):
+        while size := _parse_size(
+            (yield from self._read_until(b"\r\n", _MAX_LINE_BYTES)).decode("latin-1").partition(";")[0], 16
+        ):
             if len(body) + size > MAX_BODY_BYTES:
-                raise _too_large(len(body) + size)
-            body += yield from self._exactly(size)
-            yield from self._until(b"\r\n", 2)
-        while (yield from self._until(b"\r\n", _MAX_LINE_BYTES)):
+                raise _make_too_large_error(len(body) + size)
+            body += yield from self._read_exactly(size)
+            yield from self._read_until(b"\r\n", 2)
+        while (yield from self._read_until(b"\r\n", _MAX_LINE_BYTES)):
             pass  # trailers
         return bytes(body)
 
-    def _until(self, end: bytes, limit: int) -> Generator[None, None, bytes]:
+    def _read_until(self, end: bytes, limit: int) -> Generator[None, None, bytes]:
         """Consume the buffer up to and including `end`, and return what came before it, at most `limit` bytes."""
         while (position := self._buffer.find(end, 0, limit + len(end))) < 0:
             if len(self._buffer) >= limit + len(end):
@@ -240,9 +242,9 @@ class Inbox(asyncio.Protocol):
         del self._buffer[: position + len(end)]
         return taken
 
-    def _exactly(self, size: int) -> Generator[None, None, bytes]:
+    def _read_exactly(self, size: int) -> Generator[None, None, bytes]:
         if size > MAX_BODY_BYTES:
-            raise _too_large(size)
+            raise _make_too_large_error(size)
         while len(self._buffer) < size:
             yield
         taken = bytes(self._buffer[:size])
@@ -250,7 +252,7 @@ class Inbox(asyncio.Protocol):
         return taken
 
 
-def _size(text: str, base: int) -> int:
+def _parse_size(text: str, base: int) -> int:
     try:
         size = int(text.strip(), base)
     except ValueError:
@@ -260,5 +262,5 @@ def _size(text: str, base: int) -> int:
     return size
 
 
-def _too_large(size: int) -> MessageError:
+def _make_too_large_error(size: int) -> MessageError:
     return MessageError(f"a message of {size} bytes; the limit is {MAX_BODY_BYTES}")

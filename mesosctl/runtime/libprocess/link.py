@@ -36,7 +36,7 @@ class Link(asyncio.Protocol):
         self.own = own
         self._ended = ended
         self._transport: asyncio.Transport | None = None
-        self._last_moment: asyncio.TimerHandle | None = None
+        self._abort_timer: asyncio.TimerHandle | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         assert isinstance(transport, asyncio.Transport)
@@ -50,8 +50,8 @@ class Link(asyncio.Protocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._transport = None
-        if self._last_moment:
-            self._last_moment.cancel()
+        if self._abort_timer:
+            self._abort_timer.cancel()
         self._ended()
 
     @property
@@ -71,13 +71,13 @@ class Link(asyncio.Protocol):
             log.warning("Disconnecting %s, which is not reading: %d bytes are queued for it", self.peer, queued_bytes)
             transport.abort()
             return
-        transport.write(request(self.peer.id, self.own, name, body))
+        transport.write(encode_request(self.peer.id, self.own, name, body))
 
     def close(self) -> None:
         """Close the link after the queued messages, provided that the peer reads them in time. Idempotent."""
         if self._transport and not self._transport.is_closing():
             self._transport.close()
-            self._last_moment = asyncio.get_running_loop().call_later(MAX_CLOSING_SECONDS, self._transport.abort)
+            self._abort_timer = asyncio.get_running_loop().call_later(MAX_CLOSING_SECONDS, self._transport.abort)
 
 
 async def connect(
@@ -106,7 +106,7 @@ async def connect(
     return link
 
 
-def request(receiver: str, sender: str, name: str, body: bytes) -> bytes:
+def encode_request(receiver: str, sender: str, name: str, body: bytes) -> bytes:
     """Return the HTTP request that carries a message of type `name` from `sender` to `receiver`."""
     lines = [
         f"POST /{receiver}/{name} HTTP/1.1",

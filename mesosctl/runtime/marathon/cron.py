@@ -17,13 +17,13 @@ from zoneinfo import ZoneInfo
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.marathon.cron_readings import other_readings, zone_reading
+from mesosctl.runtime.marathon.cron_readings import find_ambiguities, find_zone_ambiguity
 from mesosctl.shared.marathon_model import Violation
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.shared.marathon_model.job import JobSchedule
 
 _FIELDS = 5
-_LONGEST = 1000
+_MAX_LINE_LENGTH = 1000
 _RUNS_SHOWN = 4
 _NICKNAMES = {
     "@hourly": "0 * * * *",
@@ -36,7 +36,7 @@ _NICKNAMES = {
 }
 
 
-def normalized(schedule: JobSchedule) -> JobSchedule:
+def normalize_schedule(schedule: JobSchedule) -> JobSchedule:
     """Return the schedule in the form that is stored, which earlier releases can also read.
 
     A nickname such as `@daily` becomes five fields, and the time zone `Z` becomes `UTC`.
@@ -47,36 +47,36 @@ def normalized(schedule: JobSchedule) -> JobSchedule:
 
 def next_time(schedule: JobSchedule, after: float) -> float:
     """Return the first scheduled time later than `after`, or infinity if there is none."""
-    return next((at for at in _times(schedule, after, reverse=False) if at > after), math.inf)
+    return next((at for at in _iterate_times(schedule, after, reverse=False) if at > after), math.inf)
 
 
 def times_until(schedule: JobSchedule, until: float) -> Iterator[float]:
     """Yield the scheduled times up to and including `until`, going backwards."""
-    return (at for at in _times(schedule, math.floor(until) + 1, reverse=True) if at <= until)
+    return (at for at in _iterate_times(schedule, math.floor(until) + 1, reverse=True) if at <= until)
 
 
-def violations(schedule: JobSchedule, now: float, path: str) -> Iterator[Violation]:
+def find_violations(schedule: JobSchedule, now: float, path: str) -> Iterator[Violation]:
     """Yield the errors that make a normalized schedule unusable. `path` is its position in the job's definition."""
-    if schedule.timezone not in _zones():
-        yield Violation(f"{path}/timezone", "is not a known time zone", fix=_zone_advice(schedule.timezone))
-    elif problem := _line_problem(schedule, now):
+    if schedule.timezone not in _load_zone_names():
+        yield Violation(f"{path}/timezone", "is not a known time zone", fix=_suggest_zone(schedule.timezone))
+    elif problem := _find_line_problem(schedule, now):
         yield Violation(f"{path}/cron", problem)
 
 
-def warnings(schedule: JobSchedule, now: float, path: str) -> Iterator[Violation]:
+def find_warnings(schedule: JobSchedule, now: float, path: str) -> Iterator[Violation]:
     """Yield a warning for each way in which a valid schedule may not mean what its author thinks.
 
     Each warning lists the next few runs.
     """
-    readings = [("cron", reading) for reading in other_readings(schedule.cron)]
-    if reading := zone_reading(schedule.timezone):
+    readings = [("cron", reading) for reading in find_ambiguities(schedule.cron)]
+    if reading := find_zone_ambiguity(schedule.timezone):
         readings.append(("timezone", reading))
     for field, reading in readings:
-        message = f"{reading.meaning}. Next runs: {_next_runs(schedule, now)}"
+        message = f"{reading.meaning}. Next runs: {_format_next_runs(schedule, now)}"
         yield Violation(f"{path}/{field}", message, code=Code.AMBIGUOUS_SCHEDULE, fix=reading.fix)
 
 
-def _line_problem(schedule: JobSchedule, now: float) -> str | None:
+def _find_line_problem(schedule: JobSchedule, now: float) -> str | None:
     """Return what is wrong with a schedule's cron line, or None if it is valid and matches some date."""
     from cronsim import CronSimError
 
@@ -84,7 +84,7 @@ def _line_problem(schedule: JobSchedule, now: float) -> str | None:
     if schedule.cron.lstrip().startswith("@"):
         return f"must have five fields, or be one of {', '.join(_NICKNAMES)}"
     # A sixth field, the year, is tolerated only if it is `*`.
-    if len(fields) < _FIELDS or fields[_FIELDS:] not in ([], ["*"]) or len(schedule.cron) > _LONGEST:
+    if len(fields) < _FIELDS or fields[_FIELDS:] not in ([], ["*"]) or len(schedule.cron) > _MAX_LINE_LENGTH:
         rule = "must have five fields: minute, hour, day of month, month, day of week"
         return f"{rule}; seconds and years are not supported"
 
@@ -97,28 +97,28 @@ def _line_problem(schedule: JobSchedule, now: float) -> str | None:
         return "is not valid: bad step"
 
 
-def _zone_advice(zone: str) -> str:
+def _suggest_zone(zone: str) -> str:
     """Return advice for an unknown time zone: the name for a fixed offset, a similar name, or general examples."""
     import difflib
 
     if offset := re.fullmatch(r"(?:GMT|UTC|UT)?([+-])0?(\d{1,2})(?::?00)?", zone):
         fixed_zone = f"Etc/GMT{'-' if offset[1] == '+' else '+'}{offset[2]}"
-        if fixed_zone in _zones():
+        if fixed_zone in _load_zone_names():
             return f"use a name such as Europe/Berlin, or {fixed_zone} for this fixed offset (its sign is reversed)"
 
-    by_lower_case = {name.lower(): name for name in _zones()}
+    by_lower_case = {name.lower(): name for name in _load_zone_names()}
     if close_matches := difflib.get_close_matches(zone[:100].lower(), by_lower_case, n=1, cutoff=0.85):
         return f"did you mean {by_lower_case[close_matches[0]]}?"
     return "use a name such as Europe/Berlin or UTC"
 
 
-def _next_runs(schedule: JobSchedule, now: float) -> str:
+def _format_next_runs(schedule: JobSchedule, now: float) -> str:
     zone = ZoneInfo(schedule.timezone)
-    times = islice(_times(schedule, now, reverse=False), _RUNS_SHOWN)
+    times = islice(_iterate_times(schedule, now, reverse=False), _RUNS_SHOWN)
     return ", ".join(f"{datetime.fromtimestamp(at, zone):%a %Y-%m-%d %H:%M}" for at in times) + f" ({zone.key})"
 
 
-def _times(schedule: JobSchedule, start: float, *, reverse: bool) -> Iterator[float]:
+def _iterate_times(schedule: JobSchedule, start: float, *, reverse: bool) -> Iterator[float]:
     """Yield the scheduled times after `start`, or before it with `reverse`."""
     # The import is here so that a Marathon without schedules starts without loading cronsim.
     from cronsim import CronSim
@@ -128,7 +128,7 @@ def _times(schedule: JobSchedule, start: float, *, reverse: bool) -> Iterator[fl
 
 
 @cache
-def _zones() -> frozenset[str]:
+def _load_zone_names() -> frozenset[str]:
     """Return the names of the time zones in the package tzdata.
 
     Every Marathon has those, even on a host without a time zone database.

@@ -35,20 +35,25 @@ class _CronLine(NamedTuple):
         return f'"{" ".join(self)}"'
 
 
-def other_readings(cron: str) -> Iterator[ScheduleReading]:
+def find_ambiguities(cron: str) -> Iterator[ScheduleReading]:
     """Yield an explanation for each ambiguity in a valid cron line."""
     fields = cron.split()
     line = _CronLine(*fields[: len(_CronLine._fields)])
     if len(fields) > len(line):
-        yield _six_fields(line, with_seconds=_CronLine(*fields[1:]))
+        yield _explain_six_fields(line, with_seconds=_CronLine(*fields[1:]))
         # If the first field was meant as seconds, all others are shifted, so checking them would mislead.
         return
 
-    readings = (_both_day_fields(line), _every_minute(line), _uneven_minutes(line), _uneven_hours(line))
+    readings = (
+        _check_both_day_fields(line),
+        _check_every_minute(line),
+        _check_uneven_minutes(line),
+        _check_uneven_hours(line),
+    )
     yield from (reading for reading in readings if reading)
 
 
-def zone_reading(zone: str) -> ScheduleReading | None:
+def find_zone_ambiguity(zone: str) -> ScheduleReading | None:
     """Explain a time zone such as `Etc/GMT+2`, which is behind UTC. Return None for any other zone.
 
     These zones use the sign of POSIX, which is the opposite of the usual one.
@@ -61,12 +66,12 @@ def zone_reading(zone: str) -> ScheduleReading | None:
     return ScheduleReading(f"is {match[1]} h behind UTC, not ahead of it", fix)
 
 
-def _six_fields(line: _CronLine, with_seconds: _CronLine) -> ScheduleReading:
+def _explain_six_fields(line: _CronLine, with_seconds: _CronLine) -> ScheduleReading:
     meaning = "has six fields: the last is read as the year, whereas Spring and Quartz read the first as seconds"
     return ScheduleReading(meaning, f"write {line} for these runs, or {with_seconds} if the first field is seconds")
 
 
-def _both_day_fields(line: _CronLine) -> ScheduleReading | None:
+def _check_both_day_fields(line: _CronLine) -> ScheduleReading | None:
     """Explain a line that restricts both the day of the month and the weekday, so that either one is enough."""
     # If either field begins with `*`, both must match, here as in Metronome.
     if line.day.startswith("*") or line.weekday.startswith("*"):
@@ -83,7 +88,7 @@ def _both_day_fields(line: _CronLine) -> ScheduleReading | None:
     )
 
 
-def _every_minute(line: _CronLine) -> ScheduleReading | None:
+def _check_every_minute(line: _CronLine) -> ScheduleReading | None:
     """Explain a line such as `* 3 * * *`, which runs in every minute of that hour and not just once."""
     if line.minute != "*" or not re.fullmatch(r"\d+|\*/\d+", line.hour):
         return None
@@ -91,23 +96,23 @@ def _every_minute(line: _CronLine) -> ScheduleReading | None:
     return ScheduleReading("runs 60 times in each hour that matches", f"write {once} for one run, or {always} for 60")
 
 
-def _uneven_minutes(line: _CronLine) -> ScheduleReading | None:
-    if uneven := _uneven_step(line.minute, 60):
+def _check_uneven_minutes(line: _CronLine) -> ScheduleReading | None:
+    if uneven := _find_uneven_step(line.minute, 60):
         step, minutes = uneven
         meaning = f"does not run every {step} minutes, because the count starts again each hour"
         return ScheduleReading(meaning, f"write {line._replace(minute=minutes)}, or use a step that divides 60")
     return None
 
 
-def _uneven_hours(line: _CronLine) -> ScheduleReading | None:
-    if uneven := _uneven_step(line.hour, 24):
+def _check_uneven_hours(line: _CronLine) -> ScheduleReading | None:
+    if uneven := _find_uneven_step(line.hour, 24):
         step, hours = uneven
         meaning = f"does not run every {step} hours, because the count starts again each day"
         return ScheduleReading(meaning, f"write {line._replace(hour=hours)}, or use a step that divides 24")
     return None
 
 
-def _uneven_step(field: str, period: int) -> tuple[int, str] | None:
+def _find_uneven_step(field: str, period: int) -> tuple[int, str] | None:
     """Return N and the values that `*/N` stands for, if `field` has that form and N does not divide `period`.
 
     In that case the gap after the last value is shorter than the others.

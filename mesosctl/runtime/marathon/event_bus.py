@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from mesosctl.runtime.http.pieces import in_turns
+from mesosctl.runtime.http.pieces import map_in_turns
 from mesosctl.shared.marathon_model import App, Group, Pod, app_json, group_json, pod_json, run_specs, version_text
 
 log = logging.getLogger(__name__)
@@ -31,17 +31,17 @@ MAX_WAITING_BYTES = 128 * 2**20
 _TREES = ("original", "target")
 """The keys of a deployment's plan that hold the tree of groups before and after the change."""
 _encode = msgspec.json.Encoder().encode
-Written = dict[int, tuple[App | Pod, msgspec.Raw]]
+EncodedSpecs = dict[int, tuple[App | Pod, msgspec.Raw]]
 """Apps and pods with their JSON, by the `id()` of the Python object."""
 
 
-class WrittenGroup(NamedTuple):
+class EncodedGroup(NamedTuple):
     """A group with its JSON, and with the JSON of its apps and pods (`items`) and of its subgroups."""
 
     group: Group
     json: msgspec.Raw
-    items: Written
-    groups: Mapping[str, WrittenGroup]
+    items: EncodedSpecs
+    groups: Mapping[str, EncodedGroup]
 
 
 class Subscription:
@@ -94,9 +94,9 @@ class Bus:
 
     def __init__(self) -> None:
         self._subscriptions: set[Subscription] = set()
-        self._trees: tuple[WrittenGroup, ...] = ()
+        self._trees: tuple[EncodedGroup, ...] = ()
         """The trees of the plan that was sent last. The next plan usually shares most of their groups and apps."""
-        self._prepared: Written = {}
+        self._prepared: EncodedSpecs = {}
         """The JSON that `prepare` has computed for the next plan."""
 
     def publish(self, event: Event) -> None:
@@ -108,10 +108,10 @@ class Bus:
                 light = subscription.light
                 if light not in json_by_light:
                     plan = event.get("plan")
-                    json_by_light[light] = _encode(event | {"plan": self._plan(plan, light)} if plan else event)
+                    json_by_light[light] = _encode(event | {"plan": self._encode_plan(plan, light)} if plan else event)
                 subscription.put(kind, json_by_light[light])
 
-    def say(self, kind: str, **fields: Any) -> None:
+    def publish_now(self, kind: str, **fields: Any) -> None:
         """Publish an event of type `kind` with these fields and the current time."""
         self.publish({**fields, "eventType": kind, "timestamp": version_text(time.time())})
 
@@ -128,29 +128,29 @@ class Bus:
         Thousands of apps take a long time, so this lets other tasks run in between, which `publish` cannot do.
         """
         specs = tuple(run_specs(root).values())
-        encoded_specs = await in_turns(_written, specs)
+        encoded_specs = await map_in_turns(_encode_spec, specs)
         self._prepared = {id(spec): encoded for spec, encoded in zip(specs, encoded_specs, strict=True)}
 
-    def leave(self, subscription: Subscription) -> None:
+    def unsubscribe(self, subscription: Subscription) -> None:
         self._subscriptions.discard(subscription)
 
     def close(self) -> None:
         for subscription in self._subscriptions:
             subscription.close()
 
-    def _plan(self, plan: Event, light: bool) -> Event:
+    def _encode_plan(self, plan: Event, light: bool) -> Event:
         """Return a deployment's plan with its two trees replaced by their JSON, or without them if `light`."""
         if light:
             return {name: value for name, value in plan.items() if name not in _TREES}
 
-        trees: tuple[WrittenGroup, ...] = ()
+        trees: tuple[EncodedGroup, ...] = ()
         for name in _TREES:
-            trees += (_tree(plan[name], trees + self._trees, self._prepared),)
+            trees += (_encode_group(plan[name], trees + self._trees, self._prepared),)
         self._trees, self._prepared = trees, {}
         return plan | {name: tree.json for name, tree in zip(_TREES, trees, strict=True)}
 
 
-def _tree(group: Group, known: Sequence[WrittenGroup], prepared: Written) -> WrittenGroup:
+def _encode_group(group: Group, known: Sequence[EncodedGroup], prepared: EncodedSpecs) -> EncodedGroup:
     """Encode a group and everything in it, reusing earlier JSON for the objects that have not changed.
 
     `known` are earlier encodings of the group with the same id, and `prepared` has further apps and pods.
@@ -161,24 +161,26 @@ def _tree(group: Group, known: Sequence[WrittenGroup], prepared: Written) -> Wri
 
     sources = [known_group.items for known_group in known] + [prepared]
 
-    def once(item: App | Pod) -> msgspec.Raw:
-        entry = next((source[id(item)] for source in sources if id(item) in source), None) or _written(item)
+    def encode_or_reuse(item: App | Pod) -> msgspec.Raw:
+        entry = next((source[id(item)] for source in sources if id(item) in source), None) or _encode_spec(item)
         items[id(item)] = entry
         return entry[1]
 
-    items: Written = {}
+    items: EncodedSpecs = {}
     groups = {
-        id: _tree(subgroup, [known_group.groups[id] for known_group in known if id in known_group.groups], prepared)
+        id: _encode_group(
+            subgroup, [known_group.groups[id] for known_group in known if id in known_group.groups], prepared
+        )
         for id, subgroup in group.groups.items()
     }
 
     view = group_json(replace(group, apps={}, pods={}, groups={})) | {
-        "apps": [once(app) for app in group.apps.values()],
+        "apps": [encode_or_reuse(app) for app in group.apps.values()],
         "groups": [subgroup.json for subgroup in groups.values()],
-        "pods": [once(pod) for pod in group.pods.values()],
+        "pods": [encode_or_reuse(pod) for pod in group.pods.values()],
     }
-    return WrittenGroup(group, msgspec.Raw(_encode(view)), items, groups)
+    return EncodedGroup(group, msgspec.Raw(_encode(view)), items, groups)
 
 
-def _written(item: App | Pod) -> tuple[App | Pod, msgspec.Raw]:
+def _encode_spec(item: App | Pod) -> tuple[App | Pod, msgspec.Raw]:
     return item, msgspec.Raw(_encode(pod_json(item) if isinstance(item, Pod) else app_json(item)))

@@ -48,23 +48,23 @@ class Callbacks:
 
     def add(self, url: str) -> None:
         if url not in self._posting:
-            self._posting[url] = keep_running(lambda: self._post(url))
+            self._posting[url] = keep_running(lambda: self._post_events(url))
 
     def remove(self, url: str) -> None:
         if posting := self._posting.pop(url, None):
             posting.cancel()
 
-    async def _post(self, url: str) -> None:
+    async def _post_events(self, url: str) -> None:
         """Post every event to `url`, forever. If the bus ends the subscription for being slow, subscribe again."""
         while True:
             subscription = self._bus.subscribe(frozenset(), light=False)
             try:
                 while (event := await subscription.next()) is not None:
-                    await self._send(url, event[1])
+                    await self._send_event(url, event[1])
             finally:
-                self._bus.leave(subscription)
+                self._bus.unsubscribe(subscription)
 
-    async def _send(self, url: str, event: bytes) -> None:
+    async def _send_event(self, url: str, event: bytes) -> None:
         headers = {"Content-Type": "application/json"}
         try:
             async with self._session.post(url, data=event, headers=headers, ssl=_tls_context()) as response:

@@ -83,7 +83,7 @@ class FairShare(Generic[Work]):
 
     def take(self) -> Work | None:
         """Return the next work that may begin, or None if there is none. It holds a slot until `release` is called."""
-        app_id = self._next_app()
+        app_id = self._choose_next_app()
         if app_id is None:
             return None
 
@@ -103,7 +103,7 @@ class FairShare(Generic[Work]):
             if app_id in self._waiting:
                 self._without_slot[app_id] = None
 
-    def _next_app(self) -> str | None:
+    def _choose_next_app(self) -> str | None:
         """Return the app that gets the next slot, or None if no app may have one now."""
         if not self._free or not self._waiting:
             return None

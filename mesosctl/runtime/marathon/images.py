@@ -31,7 +31,7 @@ class NeededImages:
 
         Returns None if the question is malformed.
         """
-        question = needed_images.read(data)
+        question = needed_images.decode_image_list(data)
         if question is None:
             return None
 
@@ -40,37 +40,37 @@ class NeededImages:
             if id in self._known and self._known[id][0] is spec:
                 known[id] = self._known[id]
             else:
-                known[id] = spec, _images(spec) | self._previous(spec)
+                known[id] = spec, _list_images(spec) | self._find_previous_images(spec)
                 # Decoding earlier versions takes time, so let other tasks run.
                 await asyncio.sleep(0)
         self._known = known
 
         needed = {image for _, images in known.values() for image in images}
-        needed.update(*map(_images, self._marathon.jobs.apps))
+        needed.update(*map(_list_images, self._marathon.jobs.apps))
         # A deployment may still run older versions, and returns to them if it is cancelled.
         for progress in self._marathon.deployments:
             for id in progress.deployment.affected:
-                needed.update(*(_images(instance.app) for instance in self._marathon.instances(id)))
+                needed.update(*(_list_images(instance.app) for instance in self._marathon.instances(id)))
 
         return msgspec.json.encode(needed_images.ImageList(question.question, question.images & needed))
 
-    def _previous(self, spec: RunSpec) -> frozenset[str]:
+    def _find_previous_images(self, spec: RunSpec) -> frozenset[str]:
         """Return the images of the latest version of an app or pod whose images differ from the current ones.
 
         That need not be the previous version, because scaling and restarts also create versions.
         """
-        current = _images(spec)
-        earlier = (_images(version) for version in self._versions(spec) if version)
+        current = _list_images(spec)
+        earlier = (_list_images(version) for version in self._load_versions(spec) if version)
         return next((images for images in earlier if images != current), frozenset())
 
-    def _versions(self, spec: RunSpec) -> Iterator[RunSpec | None]:
+    def _load_versions(self, spec: RunSpec) -> Iterator[RunSpec | None]:
         archive = self._archive
         if isinstance(spec, Pod):
             return (archive.pod_at(spec.id, version) for version in archive.pod_versions(spec.id))
         return (archive.app_at(spec.id, version) for version in archive.app_versions(spec.id))
 
 
-def _images(spec: RunSpec) -> frozenset[str]:
+def _list_images(spec: RunSpec) -> frozenset[str]:
     if isinstance(spec, Pod):
         return frozenset(container.image.id for container in spec.containers if container.image)
     return frozenset([spec.container.docker.image] if spec.container and spec.container.docker else [])

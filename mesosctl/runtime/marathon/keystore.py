@@ -61,7 +61,7 @@ def _read_jks(data: bytes, password: bytes) -> Keystore:
         raise ValueError("Invalid password or damaged keystore")
 
     reader = _KeystoreReader(content)
-    _, version, entry_count = reader.numbers(">III")
+    _, version, entry_count = reader.read_numbers(">III")
     if version not in (1, 2):
         raise ValueError(f"JKS version {version} is not supported")
 
@@ -69,17 +69,17 @@ def _read_jks(data: bytes, password: bytes) -> Keystore:
     chain: tuple[Certificate, ...] = ()
     trusted = []
     for _ in range(entry_count):
-        (kind,) = reader.numbers(">I")
-        reader.text()  # the alias
-        reader.numbers(">Q")  # when it was made
+        (kind,) = reader.read_numbers(">I")
+        reader.read_text()  # the alias
+        reader.read_numbers(">Q")  # when it was made
         if kind == _KEY:
-            encrypted = reader.block(">I")
-            (chain_length,) = reader.numbers(">I")
-            certificates = tuple(reader.certificate(version) for _ in range(chain_length))
+            encrypted = reader.read_block(">I")
+            (chain_length,) = reader.read_numbers(">I")
+            certificates = tuple(reader.read_certificate(version) for _ in range(chain_length))
             if key is None:
-                key, chain = _key(encrypted, password), certificates
+                key, chain = _decrypt_key(encrypted, password), certificates
         elif kind == _TRUSTED:
-            trusted.append(reader.certificate(version))
+            trusted.append(reader.read_certificate(version))
         else:
             raise ValueError(f"JKS entries of type {kind} are not supported")
     return Keystore(key, chain, tuple(trusted))
@@ -90,42 +90,42 @@ class _KeystoreReader:
 
     def __init__(self, data: bytes) -> None:
         self._data = data
-        self._at = 0
+        self._offset = 0
 
-    def numbers(self, form: str) -> tuple[int, ...]:
+    def read_numbers(self, form: str) -> tuple[int, ...]:
         """Read numbers in the `struct` format `form`."""
-        unpacked = struct.unpack_from(form, self._data, self._at)
-        self._at += struct.calcsize(form)
+        unpacked = struct.unpack_from(form, self._data, self._offset)
+        self._offset += struct.calcsize(form)
         return unpacked
 
-    def block(self, form: str) -> bytes:
+    def read_block(self, form: str) -> bytes:
         """Read a length in the `struct` format `form`, and then that many bytes."""
-        (length,) = self.numbers(form)
-        content = self._data[self._at : self._at + length]
+        (length,) = self.read_numbers(form)
+        content = self._data[self._offset : self._offset + length]
         if len(content) < length:
             raise IndexError(length)
-        self._at += length
+        self._offset += length
         return content
 
-    def text(self) -> str:
-        return self.block(">H").decode()
+    def read_text(self) -> str:
+        return self.read_block(">H").decode()
 
-    def certificate(self, version: int) -> Certificate:
+    def read_certificate(self, version: int) -> Certificate:
         if version > 1:
             # Skip the certificate's type, which is "X.509".
-            self.text()
-        return load_der_x509_certificate(self.block(">I"))
+            self.read_text()
+        return load_der_x509_certificate(self.read_block(">I"))
 
 
-def _key(encrypted: bytes, password: bytes) -> PrivateKeyTypes:
+def _decrypt_key(encrypted: bytes, password: bytes) -> PrivateKeyTypes:
     """Decrypt the private key of a JKS entry, given as a DER EncryptedPrivateKeyInfo.
 
     Its data are a salt, the encrypted key, and the SHA-1 digest of the password and the plain key. The key is XORed
     with a stream of SHA-1 digests. The first is that of the password and the salt, and each further one that of the
     password and the previous digest.
     """
-    _, secret = _elements(_value(encrypted, _SEQUENCE))
-    data = _value(secret, _OCTETS)
+    _, secret = _split_der_elements(_read_der_content(encrypted, _SEQUENCE))
+    data = _read_der_content(secret, _OCTETS)
     salt, body, expected_digest = data[:_DIGEST_BYTES], data[_DIGEST_BYTES:-_DIGEST_BYTES], data[-_DIGEST_BYTES:]
 
     stream, block = b"", salt
@@ -139,22 +139,22 @@ def _key(encrypted: bytes, password: bytes) -> PrivateKeyTypes:
     return load_der_private_key(plain, None)
 
 
-def _value(element: bytes, tag: int) -> bytes:
+def _read_der_content(element: bytes, tag: int) -> bytes:
     """Return the content of a DER element. Raises ValueError unless the element has this tag."""
     if element[0] != tag:
         raise ValueError("The keystore's key is in an unknown format")
-    start, length = _extent(element)
+    start, length = _locate_der_content(element)
     return element[start : start + length]
 
 
-def _elements(value: bytes) -> Iterator[bytes]:
+def _split_der_elements(value: bytes) -> Iterator[bytes]:
     while value:
-        start, length = _extent(value)
+        start, length = _locate_der_content(value)
         yield value[: start + length]
         value = value[start + length :]
 
 
-def _extent(element: bytes) -> tuple[int, int]:
+def _locate_der_content(element: bytes) -> tuple[int, int]:
     """Return the offset and the length of a DER element's content."""
     first = element[1]
     if first < 0x80:

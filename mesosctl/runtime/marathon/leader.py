@@ -48,7 +48,7 @@ class MarathonLeadership:
         self.election: Election | None = None
         if zookeeper:
             election_url = msgspec.structs.replace(zookeeper, path=f"{zookeeper.path}/leader")
-            self.election = Election(election_url, _info(own), session_timeout)
+            self.election = Election(election_url, _make_candidate_info(own), session_timeout)
         self._abdicated = asyncio.Event()
         self.follow: Callable[[], None] = lambda: None
         """A callback that is called whenever the leader may have changed, as long as this Marathon is not elected."""
@@ -66,7 +66,7 @@ class MarathonLeadership:
         """
         return self.ready and self.elected
 
-    async def certain(self) -> None:
+    async def wait_until_certain(self) -> None:
         """Wait for as long as another Marathon might be the leader.
 
         This returns when ZooKeeper confirms that this one leads. If it does not, `hold` ends the program.
@@ -79,7 +79,7 @@ class MarathonLeadership:
         """The leader's host:port, or None if it is not known."""
         if self.election is None:
             return self.own
-        return _address(self.election.leader) if self.election.leader and self.election.valid else None
+        return _format_address(self.election.leader) if self.election.leader and self.election.valid else None
 
     async def wait(self) -> None:
         """Wait until this Marathon is elected."""
@@ -96,7 +96,7 @@ class MarathonLeadership:
         abdicated = asyncio.create_task(self._abdicated.wait())
         try:
             while True:
-                changed = asyncio.create_task(self._changed())
+                changed = asyncio.create_task(self._wait_for_change())
                 await asyncio.wait({abdicated, changed}, return_when=asyncio.FIRST_COMPLETED)
                 changed.cancel()
                 if abdicated.done():
@@ -110,7 +110,7 @@ class MarathonLeadership:
         self.ready = False
         self._abdicated.set()
 
-    async def _changed(self) -> None:
+    async def _wait_for_change(self) -> None:
         """Wait until the state of the election changes. Without an election, wait forever."""
         if self.election is None:
             await asyncio.get_running_loop().create_future()
@@ -119,7 +119,7 @@ class MarathonLeadership:
             self.election.changed.clear()
 
 
-def _info(own: HostPort) -> MasterInfo:
+def _make_candidate_info(own: HostPort) -> MasterInfo:
     """Return the data that a candidate stores in ZooKeeper. It has the same form as a Mesos master's."""
     return MasterInfo(
         id=str(uuid.uuid4()),
@@ -131,5 +131,5 @@ def _info(own: HostPort) -> MasterInfo:
     )
 
 
-def _address(info: MasterInfo) -> str:
+def _format_address(info: MasterInfo) -> str:
     return str(HostPort(info.hostname or "", info.port))

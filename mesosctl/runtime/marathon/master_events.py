@@ -11,7 +11,7 @@ from base64 import b64encode
 from contextlib import suppress
 
 from mesosctl.runtime import agent_news, needed_images
-from mesosctl.runtime.addresses import address_text
+from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.clock import Turns
 from mesosctl.runtime.framework.errors import RefusedError
 from mesosctl.runtime.framework.scheduler import Scheduler
@@ -25,7 +25,7 @@ from mesosctl.runtime.protocol.scheduler import Event
 log = logging.getLogger(__name__)
 
 
-async def pass_on(scheduler: Scheduler, marathon: Marathon, context: Context) -> None:
+async def forward_master_events(scheduler: Scheduler, marathon: Marathon, context: Context) -> None:
     """Handle the master's events one by one, forever.
 
     Most go to the core. Two kinds of framework messages are special: an agent's question about which Docker images to
@@ -39,26 +39,26 @@ async def pass_on(scheduler: Scheduler, marathon: Marathon, context: Context) ->
     async for event in scheduler:
         match event:
             case Event.Subscribed():
-                await _subscribed(event, scheduler, context)
-                marathon.connected(_region(event), event.framework_id.value)
+                await _handle_subscribed(event, scheduler, context)
+                marathon.on_connected(_find_master_region(event), event.framework_id.value)
             case Disconnected():
                 context.master = None
-                context.bus.say("scheduler_disconnected_event")
-                marathon.disconnected()
+                context.bus.publish_now("scheduler_disconnected_event")
+                marathon.on_disconnected()
             case Event.Offers(offers=offers):
-                marathon.offers(offers)
+                marathon.handle_offers(offers)
             case Event.Update(status=status):
-                marathon.status(status)
+                marathon.handle_status(status)
             case Event.Message(agent_id=agent_id, executor_id=needed_images.EXECUTOR_ID, data=data):
                 if answer := await images.answer(data):
                     # If the answer is refused, no harm is done: the agent keeps its images.
                     with suppress(RefusedError):
                         await scheduler.message(agent_id, needed_images.EXECUTOR_ID, answer)
             case Event.Message(agent_id=agent_id, executor_id=agent_news.EXECUTOR_ID, data=data):
-                if info := agent_news.read(data):
-                    marathon.agents.described(agent_id.value, info)
+                if info := agent_news.decode_agent_info(data):
+                    marathon.agents.on_agent_described(agent_id.value, info)
             case Event.Message(agent_id=agent_id, executor_id=executor_id, data=data):
-                context.bus.say(
+                context.bus.publish_now(
                     "framework_message_event",
                     slaveId=agent_id.value,
                     executorId=executor_id.value,
@@ -73,12 +73,12 @@ async def pass_on(scheduler: Scheduler, marathon: Marathon, context: Context) ->
         await turns.give_way()
 
 
-def _region(event: Event.Subscribed) -> str | None:
+def _find_master_region(event: Event.Subscribed) -> str | None:
     domain = event.master_info.domain if event.master_info else None
     return domain.fault_domain.region.name if domain and domain.fault_domain else None
 
 
-async def _subscribed(event: Event.Subscribed, scheduler: Scheduler, context: Context) -> None:
+async def _handle_subscribed(event: Event.Subscribed, scheduler: Scheduler, context: Context) -> None:
     """Store a new framework id, remember the master's address, and publish the registration as an event.
 
     This waits for the id to be stored, so that no task is launched under an id that a restart would forget.
@@ -86,16 +86,16 @@ async def _subscribed(event: Event.Subscribed, scheduler: Scheduler, context: Co
     writer, framework_id = context.writer, event.framework_id.value
     is_new = writer.archive.framework_id != framework_id
     if is_new:
-        writer.write(writer.archive.subscribed(framework_id), lambda: None)
+        writer.write(writer.archive.set_framework_id(framework_id), lambda: None)
         await writer.flush()
 
     master = event.master_info
-    address = address_text(master.hostname or "", master.port) if master else ""
+    address = format_host_and_port(master.hostname or "", master.port) if master else ""
     if address and scheduler.master_endpoint:
         url, tls = scheduler.master_endpoint
         context.master = LeadingMaster(f"{url.scheme}://{address}/", url, tls)
 
     if is_new:
-        context.bus.say("scheduler_registered_event", frameworkId=framework_id, master=address)
+        context.bus.publish_now("scheduler_registered_event", frameworkId=framework_id, master=address)
     else:
-        context.bus.say("scheduler_reregistered_event", master=address)
+        context.bus.publish_now("scheduler_reregistered_event", master=address)

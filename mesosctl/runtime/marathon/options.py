@@ -79,7 +79,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
         return TaskUsers(self.task_user, self.group_users)
 
 
-def options(flags: MarathonFlags) -> Options:
+def make_core_options(flags: MarathonFlags) -> Options:
     """Return the settings of the core, with the flags' milliseconds converted to seconds."""
     role = flags.mesos_role or "*"
     roles_from_behavior = {"unreserved": "*", "reserved": role}.get(
@@ -118,7 +118,7 @@ def options(flags: MarathonFlags) -> Options:
     )
 
 
-def setup(flags: MarathonFlags) -> Setup:
+def make_validation_setup(flags: MarathonFlags) -> Setup:
     """Return the settings that decide which definitions of apps and pods are accepted."""
     role = flags.mesos_role or "*"
     return Setup(
@@ -133,7 +133,7 @@ def setup(flags: MarathonFlags) -> Setup:
     )
 
 
-def framework_info(flags: MarathonFlags, own: str, framework_id: str | None) -> FrameworkInfo:
+def make_framework_info(flags: MarathonFlags, own: str, framework_id: str | None) -> FrameworkInfo:
     """Return the FrameworkInfo with which Marathon subscribes to the master.
 
     `own` is this Marathon's host:port. `framework_id` is the id that an earlier leader has stored, if any.
@@ -160,7 +160,7 @@ def framework_info(flags: MarathonFlags, own: str, framework_id: str | None) -> 
     )
 
 
-def credential(flags: MarathonFlags) -> Credential | None:
+def load_credential(flags: MarathonFlags) -> Credential | None:
     """Return Marathon's credential for the master, or None without `--mesos_authentication`.
 
     Raises OSError if the secret's file cannot be read, and ValueError if the flags are incomplete or contradict each

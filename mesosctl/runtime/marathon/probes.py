@@ -30,7 +30,7 @@ MAX_BODY_BYTES = 10_000
 _HANG_UP_SECONDS = 0.2
 """How long a port check waits to see whether the other side closes the connection at once."""
 
-Found = Callable[[Probe, ProbeResult], None]
+ProbeCallback = Callable[[Probe, ProbeResult], None]
 
 
 class Prober:
@@ -38,7 +38,7 @@ class Prober:
 
     def __init__(self, at_once: int = 256) -> None:
         """Allow `at_once` probes at a time. The limit matters for a new leader, which has to probe all tasks."""
-        self._slots: FairShare[tuple[Probe, Found]] = FairShare(at_once)
+        self._slots: FairShare[tuple[Probe, ProbeCallback]] = FairShare(at_once)
 
     async def __aenter__(self) -> Self:
         # Do not verify certificates. Those of tasks are seldom signed by a CA, and a check asks whether a task answers,
@@ -53,41 +53,41 @@ class Prober:
             probe.cancel()
         await self._session.close()
 
-    def start(self, probe: Probe, found: Found) -> None:
+    def start(self, probe: Probe, found: ProbeCallback) -> None:
         """Queue a probe. Once it has been sent, `found` is called with the result within the probe's timeout."""
         self._slots.add(probe.app_id, (probe, found))
-        self._begin_next()
+        self._start_waiting_probes()
 
-    def _begin_next(self) -> None:
+    def _start_waiting_probes(self) -> None:
         # The core's timers keep asking for probes until the program ends, even after the session is closed.
         while not self._session.closed and (turn := self._slots.take()):
-            task = start_one_off(self._run(*turn))
+            task = start_one_off(self._run_probe(*turn))
             self._running.add(task)
-            task.add_done_callback(partial(self._ended, turn[0]))
+            task.add_done_callback(partial(self._on_probe_done, turn[0]))
 
-    def _ended(self, probe: Probe, task: asyncio.Task[None]) -> None:
+    def _on_probe_done(self, probe: Probe, task: asyncio.Task[None]) -> None:
         self._running.discard(task)
         self._slots.release(probe.app_id)
         if not task.cancelled():
-            self._begin_next()
+            self._start_waiting_probes()
 
-    async def _run(self, probe: Probe, found: Found) -> None:
+    async def _run_probe(self, probe: Probe, found: ProbeCallback) -> None:
         """Send one probe, and call `found` with its result. Every error becomes a failed result."""
         try:
             async with asyncio.timeout(probe.timeout):
-                result = await (_connect(probe) if probe.protocol == "TCP" else self._request(probe))
+                result = await (_probe_tcp(probe) if probe.protocol == "TCP" else self._probe_http(probe))
         except TimeoutError:
             result = ProbeResult(connected=False, cause=f"No answer within {probe.timeout:g} s")
         except (OSError, aiohttp.ClientError, ValueError) as error:
             refused = isinstance(error, ConnectionRefusedError)
-            result = ProbeResult(connected=False, cause=_cause(probe, error), refused=refused)
+            result = ProbeResult(connected=False, cause=_describe_probe_error(probe, error), refused=refused)
         # Always report a result, because the next probe of this check is sent only after one.
         except Exception as error:
             log.exception("A probe of %s has ended unexpectedly", probe.app_id)
             result = ProbeResult(connected=False, cause=f"Unexpected error: {error!r}")
         found(probe, result)
 
-    async def _request(self, probe: Probe) -> ProbeResult:
+    async def _probe_http(self, probe: Probe) -> ProbeResult:
         """Send a GET request without following redirects. The body is read only for a readiness check."""
         path = probe.path if probe.path.startswith("/") else f"/{probe.path}"
         url = URL(f"{probe.protocol.lower()}://{HostPort(probe.host, probe.port)}{path}", encoded=True)
@@ -107,14 +107,14 @@ class Prober:
             )
 
 
-def _cause(probe: Probe, error: Exception) -> str:
+def _describe_probe_error(probe: Probe, error: Exception) -> str:
     # This is the usual failure, for which the libraries' own messages are very long.
     if getattr(error, "errno", None) == errno.ECONNREFUSED:
         return f"Connection refused by {HostPort(probe.host, probe.port)}"
     return str(error) or type(error).__name__
 
 
-async def _connect(probe: Probe) -> ProbeResult:
+async def _probe_tcp(probe: Probe) -> ProbeResult:
     """Open a TCP connection and close it again. A port check also notes whether the other side hangs up at once."""
     reader, writer = await asyncio.open_connection(probe.host, probe.port)
     try:

@@ -32,10 +32,10 @@ from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.framework.errors import AbortedError, FrameworkError
 from mesosctl.runtime.framework.scheduler import Scheduler
 from mesosctl.runtime.http.connections import ConnectionLimits, Connections
-from mesosctl.runtime.http.server import site
+from mesosctl.runtime.http.server import create_site
 from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.proxy import Proxy
-from mesosctl.runtime.marathon.api.server import application
+from mesosctl.runtime.marathon.api.server import create_application
 from mesosctl.runtime.marathon.api.subscriptions import HTTP_CALLBACK
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.secrets import SecretStore
@@ -43,14 +43,14 @@ from mesosctl.runtime.marathon.effects import Effects
 from mesosctl.runtime.marathon.event_bus import Bus
 from mesosctl.runtime.marathon.event_callbacks import Callbacks
 from mesosctl.runtime.marathon.leader import LostLeadershipError, MarathonLeadership
-from mesosctl.runtime.marathon.master_events import pass_on
-from mesosctl.runtime.marathon.options import credential, framework_info, options
+from mesosctl.runtime.marathon.master_events import forward_master_events
+from mesosctl.runtime.marathon.options import load_credential, make_core_options, make_framework_info
 from mesosctl.runtime.marathon.probes import Prober
 from mesosctl.runtime.marathon.secret_keys import read_keys
 from mesosctl.runtime.marathon.store.writer import Writer
-from mesosctl.runtime.server_address import all_addresses
+from mesosctl.runtime.server_address import choose_wildcard_address
 from mesosctl.runtime.stored_data import UNKNOWN_FORMAT_STATUS, UnknownFormatError
-from mesosctl.runtime.tls import Tls, client, has_certificate
+from mesosctl.runtime.tls import Tls, has_certificate, load_client_tls
 
 PROGRAM = "marathon"
 log = logging.getLogger(PROGRAM)
@@ -66,20 +66,20 @@ async def run(flags: MarathonFlags) -> None:
 
     Raises LostLeadershipError or another error that ends the program. `DAEMON` maps those to exit statuses.
     """
-    zookeeper = _zookeeper(flags)
+    zookeeper = _resolve_zookeeper_url(flags)
     port = flags.http_port if flags.http else flags.https_port
     own_address = HostPort(flags.hostname or socket.gethostname(), port)
     leadership = MarathonLeadership(own_address, zookeeper if flags.ha else None, flags.zk_session_timeout / 1000)
 
     max_value_bytes = flags.zk_max_node_size if zookeeper else None
-    writer = Writer(_storage(flags, zookeeper, leadership), flags.zk_max_versions, max_value_bytes)
+    writer = Writer(_create_storage(flags, zookeeper, leadership), flags.zk_max_versions, max_value_bytes)
     bus = Bus()
     context = Context(flags, leadership, bus, writer, Callbacks(bus))
-    tls = _tls(flags)
+    tls = _load_tls(flags)
 
     async with AsyncExitStack() as stack:
-        proxy = await stack.enter_async_context(_proxy(flags, leadership, tls))
-        runner = await _serve(flags, application(context, proxy), tls)
+        proxy = await stack.enter_async_context(_create_proxy(flags, leadership, tls))
+        runner = await _serve(flags, create_application(context, proxy), tls)
         stack.push_async_callback(runner.cleanup)
         stack.callback(context.bus.close)
         log.info("Marathon is listening on %s", leadership.own)
@@ -88,13 +88,13 @@ async def run(flags: MarathonFlags) -> None:
         for number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(number, stop.set)
 
-        parts: list[Coroutine[Any, Any, object]] = [stop.wait(), _lead(context)]
+        parts: list[Coroutine[Any, Any, object]] = [stop.wait(), _lead_when_elected(context)]
         if leadership.election:
             parts.append(leadership.election.run())
         await run_until_one_ends(parts)
 
 
-async def _lead(context: Context) -> None:
+async def _lead_when_elected(context: Context) -> None:
     """Wait for the election, load the store, connect to the master, and run the core until an error ends it.
 
     The API uses the core from the moment that `leadership.ready` is set.
@@ -107,22 +107,22 @@ async def _lead(context: Context) -> None:
         stack.push_async_callback(writer.close)
         prober = await stack.enter_async_context(Prober(flags.max_concurrent_marathon_health_checks))
 
-        info = framework_info(flags, leadership.own, writer.archive.framework_id)
+        info = make_framework_info(flags, leadership.own, writer.archive.framework_id)
         master = flags.master.removeprefix("http://").rstrip("/")
         scheduler = Scheduler(
             master,
             info,
-            credential=credential(flags),
-            tls=client(os.environ),
+            credential=load_credential(flags),
+            tls=load_client_tls(os.environ),
             acknowledge=False,
-            guard=leadership.certain,
+            guard=leadership.wait_until_certain,
         )
 
         effects = Effects(scheduler, writer, context.bus, prober)
         keys = partial(read_keys, flags.secret_keys) if flags.secret_keys else None
         secrets = SecretStore(writer.archive.secrets, keys, apache_mesos=flags.apache_mesos)
-        marathon = Marathon(options(flags), LoopClock(), effects, secrets=secrets)
-        effects.probed = marathon.probed
+        marathon = Marathon(make_core_options(flags), LoopClock(), effects, secrets=secrets)
+        effects.probed = marathon.handle_probe_result
         marathon.start(writer.archive.snapshot())
 
         await stack.enter_async_context(scheduler)
@@ -131,7 +131,12 @@ async def _lead(context: Context) -> None:
         log.info("This Marathon is now the leader")
 
         try:
-            parts = [writer.run(), effects.run(), leadership.hold(), pass_on(scheduler, marathon, context)]
+            parts = [
+                writer.run(),
+                effects.run(),
+                leadership.hold(),
+                forward_master_events(scheduler, marathon, context),
+            ]
             if flags.event_subscriber == HTTP_CALLBACK:
                 urls = [url.strip() for url in (flags.http_endpoints or "").split(",") if url.strip()]
                 parts.append(context.callbacks.run([*dict.fromkeys([*urls, *writer.archive.subscribers])]))
@@ -149,11 +154,11 @@ async def _forget_framework(writer: Writer) -> None:
 
     The master has removed the old framework, and its tasks have ended with it.
     """
-    writer.write(writer.archive.subscribed(None), lambda: None)
+    writer.write(writer.archive.set_framework_id(None), lambda: None)
     await run_until_one_ends([writer.run(), writer.flush()])
 
 
-def _zookeeper(flags: MarathonFlags) -> ZooKeeperUrl | None:
+def _resolve_zookeeper_url(flags: MarathonFlags) -> ZooKeeperUrl | None:
     """Return the ZooKeeper URL from `--zk`, or None if the state is kept in a directory or in memory.
 
     A `file://` path is either a file that contains the URL, or the directory for the state. Raises ValueError if the
@@ -176,7 +181,7 @@ def _zookeeper(flags: MarathonFlags) -> ZooKeeperUrl | None:
     return with_logins(parse_zookeeper(text), flags.zk_logins)
 
 
-def _storage(flags: MarathonFlags, zookeeper: ZooKeeperUrl | None, leadership: MarathonLeadership) -> Storage:
+def _create_storage(flags: MarathonFlags, zookeeper: ZooKeeperUrl | None, leadership: MarathonLeadership) -> Storage:
     """Return the backend for Marathon's state: memory, a directory, or ZooKeeper."""
     if flags.internal_store_backend == "mem":
         return MemoryStorage()
@@ -187,7 +192,7 @@ def _storage(flags: MarathonFlags, zookeeper: ZooKeeperUrl | None, leadership: M
     return ZooKeeperStorage(leadership.election.session, zookeeper.path, leadership.election.url.path)
 
 
-def _tls(flags: MarathonFlags) -> Tls | None:
+def _load_tls(flags: MarathonFlags) -> Tls | None:
     """Return the TLS settings of Marathon's ports, or None for plain HTTP only.
 
     Raises OSError, and ValueError if HTTP is disabled and there is no certificate for HTTPS.
@@ -195,15 +200,15 @@ def _tls(flags: MarathonFlags) -> Tls | None:
     tls: Tls | None = None
     if flags.ssl_keystore_path is not None or has_certificate(os.environ):
         # This is imported late because the code for keystores is slow to load, and most Marathons have none.
-        from mesosctl.runtime.marathon.tls import own_tls
+        from mesosctl.runtime.marathon.tls import load_marathon_tls
 
-        tls = own_tls(flags, os.environ)
+        tls = load_marathon_tls(flags, os.environ)
     if tls is None and not flags.http:
         raise ValueError("--disable_http needs --ssl_keystore_path, or LIBPROCESS_SSL_ENABLED with a certificate")
     return tls
 
 
-def _proxy(flags: MarathonFlags, leadership: MarathonLeadership, tls: Tls | None) -> Proxy:
+def _create_proxy(flags: MarathonFlags, leadership: MarathonLeadership, tls: Tls | None) -> Proxy:
     """Return the proxy that forwards requests to the leader."""
     return Proxy(
         leadership,
@@ -219,7 +224,9 @@ async def _serve(flags: MarathonFlags, app: web.Application, tls: Tls | None) ->
 
     The HTTP port also accepts TLS if the settings allow both on one port. Raises OSError if a port is not available.
     """
-    connections = Connections(ConnectionLimits.of(flags), needs_login=bool(flags.logins or flags.http_credentials))
+    connections = Connections(
+        ConnectionLimits.from_flags(flags), needs_login=bool(flags.logins or flags.http_credentials)
+    )
     connections.install(app)
 
     runner = web.AppRunner(
@@ -232,13 +239,15 @@ async def _serve(flags: MarathonFlags, app: web.Application, tls: Tls | None) ->
     )
     await runner.setup()
 
-    any_address = all_addresses(flags.hostname or "")
+    any_address = choose_wildcard_address(flags.hostname or "")
     try:
         if flags.http:
             http_port_tls = tls if tls and tls.plain_too else None
-            await site(runner, flags.http_address or any_address, flags.http_port, http_port_tls, connections).start()
+            await create_site(
+                runner, flags.http_address or any_address, flags.http_port, http_port_tls, connections
+            ).start()
         if tls and (flags.ssl_keystore_path is not None or not flags.http):
-            await site(runner, flags.https_address or any_address, flags.https_port, tls, connections).start()
+            await create_site(runner, flags.https_address or any_address, flags.https_port, tls, connections).start()
     except OSError:
         await runner.cleanup()
         raise

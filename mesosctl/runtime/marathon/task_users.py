@@ -26,9 +26,9 @@ class TaskUsers(NamedTuple):
 
         Apps outside any group use the shared account, because there may be thousands of them.
         """
-        return (self.of_group(id) if id.count("/") > 1 else None) or self.shared
+        return (self.find_group_account(id) if id.count("/") > 1 else None) or self.shared
 
-    def of_group(self, id: str) -> str | None:
+    def find_group_account(self, id: str) -> str | None:
         """Return the account of the top-level group in `id`, or None if groups have no accounts.
 
         If the name would be too long, or the group's name has a dot, it is shortened and gets a digest as a suffix.

@@ -19,24 +19,24 @@ from mesosctl.runtime.marathon.keystore import read_keystore
 from mesosctl.shared import client_tls
 
 
-def own_tls(flags: MarathonFlags, environment: Mapping[str, str]) -> tls.Tls | None:
+def load_marathon_tls(flags: MarathonFlags, environment: Mapping[str, str]) -> tls.Tls | None:
     """Return Marathon's TLS settings, or None if it speaks only plain HTTP. Raises OSError or ValueError.
 
     Without a keystore, the certificate from the environment is used only if HTTP is disabled, or if the environment
     allows TLS and plain HTTP on the same port.
     """
-    environment_client = tls.client(environment)
+    environment_client = tls.load_client_tls(environment)
     plain_too = environment_client is not None and environment_client.downgrades
 
     path, password = flags.ssl_keystore_path, flags.ssl_keystore_password
     if path is not None:
         context = client_context(path, password, ignore_hostname=flags.leader_proxy_ssl_ignore_hostname)
-        tls.trust_named(context, environment)
+        tls.trust_configured_cas(context, environment)
         return tls.Tls(server_context(path, password), tls.Client(context, False, plain_too), plain_too)
 
     if environment_client is None or not tls.has_certificate(environment) or (flags.http and not plain_too):
         return None
-    settings = tls.tls(environment)
+    settings = tls.load_server_tls(environment)
     if settings and flags.leader_proxy_ssl_ignore_hostname:
         settings.client.context.check_hostname = False
     return settings

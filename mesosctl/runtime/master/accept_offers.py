@@ -25,17 +25,17 @@ from mesosctl.runtime.master.records import (
     RegisteredAgent,
     resources_of,
 )
-from mesosctl.runtime.master.reservations import convert
+from mesosctl.runtime.master.reservations import convert_agent_resources
 from mesosctl.runtime.master.state import State
 from mesosctl.runtime.master.tasks import MasterTasks
-from mesosctl.runtime.master.validation.operations import problem_of_offers, problem_of_operation
-from mesosctl.runtime.master.validation.permissions import problem_of_maker, problem_of_permission
-from mesosctl.runtime.master.validation.tasks import executor_share, problem_of_group, problem_of_task
+from mesosctl.runtime.master.validation.operations import validate_offers, validate_operation
+from mesosctl.runtime.master.validation.permissions import validate_creator, validate_permission
+from mesosctl.runtime.master.validation.tasks import compute_executor_resources, validate_task, validate_task_group
 from mesosctl.runtime.protocol.offers import Filters, Offer
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.scheduler import Call
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState, TaskStatus
-from mesosctl.runtime.resources import Resources, ResourcesError, apply, conversions
+from mesosctl.runtime.resources import Resources, ResourcesError, apply_conversions, list_conversions
 
 _Type = Offer.Operation.Type
 _Reason = TaskStatus.Reason
@@ -60,9 +60,9 @@ class OfferAcceptor:
         amounts to declining the offers.
         """
         ids = [offer_id.value for offer_id in call.offer_ids]
-        problem = problem_of_offers(ids, self._state.offers, framework) if ids else "No offers specified"
+        problem = validate_offers(ids, self._state.offers, framework) if ids else "No offers specified"
         if problem is not None:
-            self._refuse(framework, ids, call.operations, f"Task launched with invalid offers: {problem}")
+            self._refuse_call(framework, ids, call.operations, f"Task launched with invalid offers: {problem}")
             return
 
         offers = [self._state.offers[offer_id] for offer_id in ids]
@@ -75,31 +75,31 @@ class OfferAcceptor:
 
         tasks_before = len(agent.tasks)
         for operation in call.operations:
-            self._shared = left.shared() + self._shared
-            left = self._perform(framework, agent, allocated(operation, role), left)
+            self._shared = left.select_shared() + self._shared
+            left = self._perform_operation(framework, agent, set_allocation_role(operation, role), left)
 
         if left:
             self._state.allocator.recover_resources(framework.id, agent.id, left, call.filters or Filters())
             if len(agent.tasks) > tasks_before:
                 # Offer the rest again soon, even if the call has no filter: the framework's next task may be waiting
                 # for it.
-                self._offers.freed(agent.id)
+                self._offers.on_resources_freed(agent.id)
 
-    def _perform(
+    def _perform_operation(
         self, framework: Framework, agent: RegisteredAgent, operation: Offer.Operation, left: Resources
     ) -> Resources:
         """Perform one operation on what is left of the offers, and return what is left afterwards."""
         framework.counters["operations", operation.type] += 1
         if operation.type is _Type.LAUNCH and operation.launch:
             for task in operation.launch.task_infos:
-                left = self._launch(framework, agent, task, left)
+                left = self._launch_task(framework, agent, task, left)
             return left
         if operation.type is _Type.LAUNCH_GROUP and operation.launch_group:
             group = operation.launch_group
             return self._launch_group(framework, agent, group.task_group.tasks, group.executor, left)
-        return self._convert(framework, agent, operation, left)
+        return self._convert_resources(framework, agent, operation, left)
 
-    def _launch(self, framework: Framework, agent: RegisteredAgent, task: TaskInfo, left: Resources) -> Resources:
+    def _launch_task(self, framework: Framework, agent: RegisteredAgent, task: TaskInfo, left: Resources) -> Resources:
         """Validate and authorize a task, record it, and send it to the agent. Return what is left of the offers.
 
         If the task is rejected, its framework gets TASK_ERROR and no resources are used.
@@ -108,19 +108,19 @@ class OfferAcceptor:
             executor = replace(task.executor, framework_id=framework.framework_id)
             task = replace(task, executor=executor)
 
-        copies = self._copies([task], left)
-        if problem := problem_of_task(task, framework, agent, left + copies):
-            self._error(framework, agent, [task], _Reason.REASON_TASK_INVALID, problem)
+        copies = self._find_extra_shared_copies([task], left)
+        if problem := validate_task(task, framework, agent, left + copies):
+            self._reject_tasks(framework, agent, [task], _Reason.REASON_TASK_INVALID, problem)
             return left
-        if problem := self._forbidden(framework, task):
-            self._error(framework, agent, [task], _Reason.REASON_TASK_UNAUTHORIZED, problem)
+        if problem := self._check_run_permission(framework, task):
+            self._reject_tasks(framework, agent, [task], _Reason.REASON_TASK_UNAUTHORIZED, problem)
             return left
 
-        self._state.allocator.share(framework.id, agent.id, copies)
-        is_new_executor = _is_new(task.executor, framework, agent)
-        used = self._enter(framework, agent, [task], task.executor)
+        self._state.allocator.add_shared_copies(framework.id, agent.id, copies)
+        is_new_executor = _is_new_executor(task.executor, framework, agent)
+        used = self._record_tasks(framework, agent, [task], task.executor)
         run = agent_protocol.RunTasks(framework.info, (task,), task.executor, launches_executor=is_new_executor)
-        self._state.tell(agent, run)
+        self._state.send_to_agent(agent, run)
         return left + copies - used
 
     def _launch_group(
@@ -139,49 +139,49 @@ class OfferAcceptor:
             executor = replace(executor, framework_id=framework.framework_id)
         tasks = [task if task.executor else replace(task, executor=executor) for task in tasks]
 
-        copies = self._copies(tasks, left)
-        if problem := problem_of_group(tasks, executor, framework, agent, left + copies):
-            self._error(framework, agent, tasks, _Reason.REASON_TASK_GROUP_INVALID, problem)
+        copies = self._find_extra_shared_copies(tasks, left)
+        if problem := validate_task_group(tasks, executor, framework, agent, left + copies):
+            self._reject_tasks(framework, agent, tasks, _Reason.REASON_TASK_GROUP_INVALID, problem)
             return left
         for task in tasks:
-            if problem := self._forbidden(framework, task):
-                self._error(framework, agent, tasks, _Reason.REASON_TASK_GROUP_UNAUTHORIZED, problem)
+            if problem := self._check_run_permission(framework, task):
+                self._reject_tasks(framework, agent, tasks, _Reason.REASON_TASK_GROUP_UNAUTHORIZED, problem)
                 return left
 
-        self._state.allocator.share(framework.id, agent.id, copies)
-        is_new_executor = _is_new(executor, framework, agent)
-        used = self._enter(framework, agent, tasks, executor)
+        self._state.allocator.add_shared_copies(framework.id, agent.id, copies)
+        is_new_executor = _is_new_executor(executor, framework, agent)
+        used = self._record_tasks(framework, agent, tasks, executor)
         run = agent_protocol.RunTasks(
             framework.info, tuple(tasks), executor, group=True, launches_executor=is_new_executor
         )
-        self._state.tell(agent, run)
+        self._state.send_to_agent(agent, run)
         return left + copies - used
 
-    def _copies(self, tasks: Iterable[TaskInfo], left: Resources) -> Resources:
+    def _find_extra_shared_copies(self, tasks: Iterable[TaskInfo], left: Resources) -> Resources:
         """Return the copies of shared volumes that the tasks need beyond those that are left.
 
         Only volumes that were in the offers of this ACCEPT can be copied.
         """
         try:
-            needed = sum((resources_of(task.resources) for task in tasks), NOTHING).shared()
+            needed = sum((resources_of(task.resources) for task in tasks), NOTHING).select_shared()
         except ResourcesError:
             # Invalid resources are rejected later, by the validation.
             return NOTHING
         return (needed - left).filter(lambda kind: bool(self._shared.filter(lambda offered: offered == kind)))
 
-    def _forbidden(self, framework: Framework, task: TaskInfo) -> str | None:
+    def _check_run_permission(self, framework: Framework, task: TaskInfo) -> str | None:
         """Return an error message if the framework may not run tasks as one of this task's users, otherwise None."""
         permit = self._state.permit(framework.info)
         refused = [user for user in users_of_task(task, framework.info) if not permit.allows("run_tasks", user)]
         return f"Not authorized to launch as user '{refused[0]}'" if refused else None
 
-    def _enter(
+    def _record_tasks(
         self, framework: Framework, agent: RegisteredAgent, tasks: Iterable[TaskInfo], executor: ExecutorInfo | None
     ) -> Resources:
         """Record the tasks, and their executor if it is new. Return the resources that they take."""
         used = NOTHING
-        if executor and _is_new(executor, framework, agent):
-            share = executor_share(executor, framework, agent)
+        if executor and _is_new_executor(executor, framework, agent):
+            share = compute_executor_resources(executor, framework, agent)
             self._tasks.add_executor(framework, agent, MasterExecutor(executor, framework.id, agent.id, share))
             used += share
         for task in tasks:
@@ -191,7 +191,7 @@ class OfferAcceptor:
             used += resources
         return used
 
-    def _convert(
+    def _convert_resources(
         self, framework: Framework, agent: RegisteredAgent, operation: Offer.Operation, left: Resources
     ) -> Resources:
         """Perform an operation that converts resources, such as RESERVE or CREATE, and return what is left.
@@ -200,28 +200,28 @@ class OfferAcceptor:
         nothing changes.
         """
         problem = (
-            problem_of_operation(operation, framework, agent)
-            or problem_of_maker(operation, framework.info.principal)
-            or problem_of_permission(operation, self._state.permit(framework.info))
+            validate_operation(operation, framework, agent)
+            or validate_creator(operation, framework.info.principal)
+            or validate_permission(operation, self._state.permit(framework.info))
         )
         if problem:
-            self._operations.failed(framework, operation, agent, problem)
+            self._operations.report_failed(framework, operation, agent, problem)
             return left
 
         try:
-            resource_conversions = conversions(operation)
-            converted = apply(left, resource_conversions)
-            convert(self._state, agent, resource_conversions)
+            resource_conversions = list_conversions(operation)
+            converted = apply_conversions(left, resource_conversions)
+            convert_agent_resources(self._state, agent, resource_conversions)
         except ResourcesError as error:
-            self._operations.failed(framework, operation, agent, str(error))
+            self._operations.report_failed(framework, operation, agent, str(error))
             return left
 
         self._state.allocator.update_allocation(framework.id, agent.id, resource_conversions)
-        result = sum((conversion.converted for conversion in resource_conversions), NOTHING).messages(framework.form)
-        self._operations.finished(framework, operation, agent, result)
+        result = sum((conversion.converted for conversion in resource_conversions), NOTHING).to_messages(framework.form)
+        self._operations.report_finished(framework, operation, agent, result)
         return converted
 
-    def _refuse(
+    def _refuse_call(
         self, framework: Framework, ids: Iterable[str], operations: Iterable[Offer.Operation], message: str
     ) -> None:
         """Refuse a whole ACCEPT: take back those of its offers that the framework has, and drop its tasks."""
@@ -234,7 +234,7 @@ class OfferAcceptor:
             if operation.launch_group:
                 tasks += operation.launch_group.task_group.tasks
             for task in tasks:
-                status = self._state.status(
+                status = self._state.make_status(
                     framework,
                     task.task_id.value,
                     task.agent_id.value,
@@ -242,10 +242,10 @@ class OfferAcceptor:
                     _Reason.REASON_INVALID_OFFERS,
                     message,
                 )
-                self._state.update(framework, status)
+                self._state.send_status_update(framework, status)
                 self._tasks.count_end(framework, status)
 
-    def _error(
+    def _reject_tasks(
         self,
         framework: Framework,
         agent: RegisteredAgent,
@@ -255,64 +255,68 @@ class OfferAcceptor:
     ) -> None:
         """Send the framework a TASK_ERROR for each of these tasks."""
         for task in tasks:
-            status = self._state.status(
+            status = self._state.make_status(
                 framework, task.task_id.value, task.agent_id.value, TaskState.TASK_ERROR, reason, message
             )
-            self._state.update(framework, status)
+            self._state.send_status_update(framework, status)
             self._tasks.count_end(framework, status)
 
 
-def _is_new(executor: ExecutorInfo | None, framework: Framework, agent: RegisteredAgent) -> bool:
+def _is_new_executor(executor: ExecutorInfo | None, framework: Framework, agent: RegisteredAgent) -> bool:
     """Return whether a launch starts this executor. A command task (`executor` is None) always starts its own."""
     return executor is None or (framework.id, executor.executor_id.value) not in agent.executors
 
 
-def allocated(operation: Offer.Operation, role: str) -> Offer.Operation:
+def set_allocation_role(operation: Offer.Operation, role: str) -> Offer.Operation:
     """Return the operation with `allocation_info` set in all its resources, to the role of its offers.
 
     Frameworks without the MULTI_ROLE capability always omit that field, and others may. A role that a framework has set
     is not changed.
     """
 
-    def all_of(resources: Iterable[Resource]) -> tuple[Resource, ...]:
-        return tuple(_resource(resource, role) for resource in resources)
+    def set_role_in_all(resources: Iterable[Resource]) -> tuple[Resource, ...]:
+        return tuple(_set_resource_role(resource, role) for resource in resources)
 
     if operation.launch:
-        tasks = tuple(_task(task, role) for task in operation.launch.task_infos)
+        tasks = tuple(_set_task_role(task, role) for task in operation.launch.task_infos)
         return replace(operation, launch=replace(operation.launch, task_infos=tasks))
     if group := operation.launch_group:
-        tasks = tuple(_task(task, role) for task in group.task_group.tasks)
-        group = replace(group, executor=_owner(group.executor, role), task_group=replace(group.task_group, tasks=tasks))
+        tasks = tuple(_set_task_role(task, role) for task in group.task_group.tasks)
+        group = replace(
+            group, executor=_set_owner_role(group.executor, role), task_group=replace(group.task_group, tasks=tasks)
+        )
         return replace(operation, launch_group=group)
     if reserve := operation.reserve:
-        reserve = replace(reserve, source=all_of(reserve.source), resources=all_of(reserve.resources))
+        reserve = replace(reserve, source=set_role_in_all(reserve.source), resources=set_role_in_all(reserve.resources))
         return replace(operation, reserve=reserve)
     if unreserve := operation.unreserve:
-        return replace(operation, unreserve=replace(unreserve, resources=all_of(unreserve.resources)))
+        return replace(operation, unreserve=replace(unreserve, resources=set_role_in_all(unreserve.resources)))
     if create := operation.create:
-        return replace(operation, create=replace(create, volumes=all_of(create.volumes)))
+        return replace(operation, create=replace(create, volumes=set_role_in_all(create.volumes)))
     if destroy := operation.destroy:
-        return replace(operation, destroy=replace(destroy, volumes=all_of(destroy.volumes)))
+        return replace(operation, destroy=replace(destroy, volumes=set_role_in_all(destroy.volumes)))
     if grow := operation.grow_volume:
-        grow = replace(grow, volume=_resource(grow.volume, role), addition=_resource(grow.addition, role))
+        grow = replace(
+            grow, volume=_set_resource_role(grow.volume, role), addition=_set_resource_role(grow.addition, role)
+        )
         return replace(operation, grow_volume=grow)
     if shrink := operation.shrink_volume:
-        return replace(operation, shrink_volume=replace(shrink, volume=_resource(shrink.volume, role)))
+        return replace(operation, shrink_volume=replace(shrink, volume=_set_resource_role(shrink.volume, role)))
     return operation
 
 
-def _task(task: TaskInfo, role: str) -> TaskInfo:
+def _set_task_role(task: TaskInfo, role: str) -> TaskInfo:
     if task.executor:
-        task = replace(task, executor=_owner(task.executor, role))
-    return _owner(task, role)
+        task = replace(task, executor=_set_owner_role(task.executor, role))
+    return _set_owner_role(task, role)
 
 
-def _owner(owner: Owner, role: str) -> Owner:
+def _set_owner_role(owner: Owner, role: str) -> Owner:
     """Return a task or an executor with the allocation role set in its own resources."""
-    return replace(owner, resources=tuple(_resource(resource, role) for resource in owner.resources))
+    return replace(owner, resources=tuple(_set_resource_role(resource, role) for resource in owner.resources))
 
 
-def _resource(resource: Resource, role: str) -> Resource:
+def _set_resource_role(resource: Resource, role: str) -> Resource:
     if resource.allocation_info and resource.allocation_info.role:
         return resource
     return replace(resource, allocation_info=Resource.AllocationInfo(role=role))

@@ -22,18 +22,21 @@ from mesosctl.runtime.tls import Client
 from mesosctl.runtime.tls_choice import TlsChoice
 
 _PATHS = ("state", "files/browse", "files/read", "files/download")
-_OF_STREAMS = ("Message-Content-Type", "Message-Accept")
-_PASSED = (hdrs.ACCEPT, hdrs.ACCEPT_ENCODING, hdrs.CONTENT_TYPE, hdrs.RANGE, *_OF_STREAMS)
-_KEPT = (
+_STREAM_HEADERS = ("Message-Content-Type", "Message-Accept")
+_FORWARDED_REQUEST_HEADERS = (hdrs.ACCEPT, hdrs.ACCEPT_ENCODING, hdrs.CONTENT_TYPE, hdrs.RANGE, *_STREAM_HEADERS)
+_FORWARDED_RESPONSE_HEADERS = (
     hdrs.CONTENT_TYPE,
     hdrs.CONTENT_ENCODING,
     hdrs.CONTENT_LENGTH,
     hdrs.CONTENT_DISPOSITION,
     hdrs.CONTENT_RANGE,
     hdrs.WWW_AUTHENTICATE,
-    *_OF_STREAMS,
+    *_STREAM_HEADERS,
 )
-_INERT = {"X-Content-Type-Options": "nosniff", "Content-Security-Policy": "sandbox allow-downloads; default-src 'none'"}
+_NO_SCRIPT_HEADERS = {
+    "X-Content-Type-Options": "nosniff",
+    "Content-Security-Policy": "sandbox allow-downloads; default-src 'none'",
+}
 """These keep an agent's response from running scripts in the master's web UI, where the browser is logged in."""
 _PIECE_BYTES = 2**16
 _TIMEOUT = aiohttp.ClientTimeout(total=None, sock_connect=5, sock_read=30)
@@ -49,22 +52,24 @@ def agent_file_routes(server: Server, tls: Client | None, *, delegates: bool) ->
     """
     state = server.master.state
 
-    async def handler(request: web.Request) -> web.StreamResponse:
+    async def handle_proxy_request(request: web.Request) -> web.StreamResponse:
         # The agent writes the audit log for whatever the request changes.
         describe(request, changes=False)
         agent = state.agents.get(request.match_info["id"])
         if agent is None:
             raise Refusal(404, f"No agent {request.match_info['id']} is registered")
 
-        headers: dict[str, str] = {name: request.headers[name] for name in _PASSED if name in request.headers}
+        headers: dict[str, str] = {
+            name: request.headers[name] for name in _FORWARDED_REQUEST_HEADERS if name in request.headers
+        }
         login, key = login_of(request), server.delegation_keys.get(agent.stream or "")
         if delegates and login and key:
             headers[hdrs.AUTHORIZATION] = delegation_header(key, login, request.remote)
         elif not delegates and hdrs.AUTHORIZATION in request.headers:
             headers[hdrs.AUTHORIZATION] = request.headers[hdrs.AUTHORIZATION]
-        return await _pass_on(request, agent, headers, TlsChoice(tls), delegates=delegates)
+        return await _forward_request(request, agent, headers, TlsChoice(tls), delegates=delegates)
 
-    async def unreachable(request: web.Request) -> web.Response:
+    async def list_unreachable_agents(request: web.Request) -> web.Response:
         return web.json_response(
             [
                 {"id": record.agent.id, "hostname": record.agent.info.hostname, "since": record.since.nanoseconds / 1e9}
@@ -73,13 +78,13 @@ def agent_file_routes(server: Server, tls: Client | None, *, delegates: bool) ->
         )
 
     return [
-        web.get("/page/agents/unreachable", unreachable),
-        *(web.get(f"/page/agents/{{id}}/{{path:{path}}}", handler) for path in _PATHS),
-        web.post("/page/agents/{id}/api/v1", handler),
+        web.get("/page/agents/unreachable", list_unreachable_agents),
+        *(web.get(f"/page/agents/{{id}}/{{path:{path}}}", handle_proxy_request) for path in _PATHS),
+        web.post("/page/agents/{id}/api/v1", handle_proxy_request),
     ]
 
 
-async def _pass_on(
+async def _forward_request(
     request: web.Request, agent: RegisteredAgent, headers: dict[str, str], choice: TlsChoice, *, delegates: bool
 ) -> web.StreamResponse:
     """Send the request to the agent with these headers, and stream its response back to the client.
@@ -109,8 +114,10 @@ async def _pass_on(
                 causes = "it is not connected, runs an older release, or its clock is wrong"
                 raise Refusal(502, f"{hostname} does not accept logins from the master: {causes}")
 
-            response_headers = {name: answer.headers[name] for name in _KEPT if name in answer.headers}
-            response = web.StreamResponse(status=answer.status, headers=response_headers | _INERT)
+            response_headers = {
+                name: answer.headers[name] for name in _FORWARDED_RESPONSE_HEADERS if name in answer.headers
+            }
+            response = web.StreamResponse(status=answer.status, headers=response_headers | _NO_SCRIPT_HEADERS)
             await response.prepare(request)
             try:
                 async for piece in answer.content.iter_chunked(_PIECE_BYTES):
@@ -137,7 +144,7 @@ async def ask_agent(
         body = call.content if is_stream else await call.read()
 
     while True:
-        tls = await choice.settings(url.host or "", url.port or 0)
+        tls = await choice.choose_settings(url.host or "", url.port or 0)
         try:
             return await session.request(
                 hdrs.METH_GET if call is None else hdrs.METH_POST,
@@ -150,5 +157,5 @@ async def ask_agent(
         except aiohttp.ClientConnectorError:
             raise
         except aiohttp.ClientError:
-            if is_stream or not choice.failed():
+            if is_stream or not choice.record_failure():
                 raise

@@ -37,12 +37,14 @@ class AgentReconciler:
         infos = {info.id.value: info for info in message.frameworks if info.id}
         ids = {task.framework_id.value for task in message.tasks}
         ids |= {executor.framework_id.value for executor in message.executors}
-        frameworks = set(filter(None, (self._framework(agent, framework_id, infos) for framework_id in sorted(ids))))
+        frameworks = set(
+            filter(None, (self._find_or_recover_framework(agent, framework_id, infos) for framework_id in sorted(ids)))
+        )
 
         self._remove_missing_executors(agent, message)
         for framework in frameworks:
             self._add_new_executors(agent, framework, message)
-        self._compare_tasks(agent, message.tasks, was_unreachable)
+        self._reconcile_tasks(agent, message.tasks, was_unreachable)
 
     def _remove_missing_executors(self, agent: RegisteredAgent, message: agent_protocol.Register) -> None:
         running = {(report.framework_id.value, report.executor.executor_id.value) for report in message.executors}
@@ -58,7 +60,7 @@ class AgentReconciler:
                 record = MasterExecutor(executor, framework.id, agent.id, resources_of(executor.resources))
                 self._tasks.add_executor(framework, agent, record)
 
-    def _framework(
+    def _find_or_recover_framework(
         self, agent: RegisteredAgent, framework_id: str, infos: dict[str, FrameworkInfo]
     ) -> Framework | None:
         """Return the framework of a task or executor that the agent runs, recovering it if the master lacks it.
@@ -73,11 +75,11 @@ class AgentReconciler:
             completed = self._state.completed.get(framework_id)
             identifier = completed.framework_id if completed else None
             if identifier is not None:
-                self._state.tell(agent, agent_protocol.ShutdownFramework(identifier))
+                self._state.send_to_agent(agent, agent_protocol.ShutdownFramework(identifier))
             return None
         return self._frameworks.recover(info)
 
-    def _compare_tasks(
+    def _reconcile_tasks(
         self, agent: RegisteredAgent, reported: Sequence[agent_protocol.RunningTask], was_unreachable: bool
     ) -> None:
         """Bring the master's records of the agent's tasks in line with the `reported` ones."""
@@ -86,49 +88,49 @@ class AgentReconciler:
         # The tasks that the master knows: drop those that the agent lacks, and repeat the kills that it has missed.
         for key, task in [*agent.tasks.items()]:
             if key not in reports:
-                self._missing(self._state.frameworks[task.framework_id], task)
+                self._drop_missing_task(self._state.frameworks[task.framework_id], task)
             elif key in agent.killed and not task.ended:
-                self._state.tell(agent, agent_protocol.KillTask(reports[key].framework_id, task.info.task_id))
+                self._state.send_to_agent(agent, agent_protocol.KillTask(reports[key].framework_id, task.info.task_id))
 
         # The tasks that only the agent knows.
         for key, running in reports.items():
             framework = self._state.frameworks.get(running.framework_id.value)
-            if framework is not None and key not in agent.tasks and not _is_over(agent, running.status):
-                self._bring(framework, agent, running, was_unreachable)
+            if framework is not None and key not in agent.tasks and not _is_end_acknowledged(agent, running.status):
+                self._add_reported_task(framework, agent, running, was_unreachable)
 
         # The tasks that were unreachable on this agent, and have not come back with it.
         for framework in self._state.frameworks.values():
             for task in [task for task in framework.unreachable.values() if task.agent_id == agent.id]:
-                self._not_brought(framework, task)
+                self._end_unreturned_task(framework, task)
 
-    def _missing(self, framework: Framework, task: MasterTask) -> None:
+    def _drop_missing_task(self, framework: Framework, task: MasterTask) -> None:
         """Forget a task that the agent does not have, and send TASK_DROPPED unless it had ended.
 
         Either its launch never arrived, or its end has already been acknowledged.
         """
         if not task.ended:
             message = "Reconciliation: Task is unknown to the agent"
-            status = self._state.status(
+            status = self._state.make_status(
                 framework, task.id, task.agent_id, TaskState.TASK_DROPPED, _Reason.REASON_RECONCILIATION, message
             )
-            self._state.update(framework, status)
+            self._state.send_status_update(framework, status)
             self._tasks.record(task, status, status, recover=False)
         self._tasks.forget(task)
 
-    def _not_brought(self, framework: Framework, task: MasterTask) -> None:
+    def _end_unreturned_task(self, framework: Framework, task: MasterTask) -> None:
         """End an unreachable task whose agent has come back without it. Send TASK_GONE unless its end was reported."""
         if task.told_state not in TERMINAL:
             message = "Reconciliation: Task is unknown to the agent"
-            status = self._state.status(
+            status = self._state.make_status(
                 framework, task.id, task.agent_id, TaskState.TASK_GONE, _Reason.REASON_RECONCILIATION, message
             )
-            self._state.update(framework, status)
+            self._state.send_status_update(framework, status)
             task.state, task.told = status.state, status
             task.statuses += (status,)
         del framework.unreachable[task.id]
         framework.complete(task)
 
-    def _bring(
+    def _add_reported_task(
         self, framework: Framework, agent: RegisteredAgent, running: agent_protocol.RunningTask, was_unreachable: bool
     ) -> None:
         """Add a task that the master does not have as active, after a failover or the agent's return.
@@ -151,7 +153,7 @@ class AgentReconciler:
         # If the agent was lost before or during a failover, this master has not known the task. The framework must
         # still hear of it, or the task would run beside its replacement until the next reconciliation.
         if unreachable_task or was_unreachable:
-            status = self._state.status(
+            status = self._state.make_status(
                 framework,
                 task.id,
                 agent.id,
@@ -163,7 +165,7 @@ class AgentReconciler:
             # A scheduler acts on the first update about a task's end, so this one must already give the cause.
             if task.state in TERMINAL:
                 status = replace(status, message=running.status.message or status.message, labels=running.status.labels)
-            self._state.update(framework, status)
+            self._state.send_status_update(framework, status)
             task.statuses += (status,)
 
     def add_history(self, agent: RegisteredAgent, message: agent_protocol.History) -> None:
@@ -176,10 +178,10 @@ class AgentReconciler:
 
         tasks: dict[str, list[MasterTask]] = {}
         for report in message.tasks:
-            tasks.setdefault(report.framework_id.value, []).append(_ended(agent, report))
+            tasks.setdefault(report.framework_id.value, []).append(_make_ended_task(agent, report))
         for framework_id, ended in tasks.items():
             if framework := self._state.frameworks.get(framework_id) or self._state.completed.get(framework_id):
-                framework.remember(ended)
+                framework.add_completed_tasks(ended)
             else:
                 self._keep_history(framework_id, ended)
 
@@ -193,12 +195,12 @@ class AgentReconciler:
             del histories[next(iter(histories))]
 
 
-def _is_over(agent: RegisteredAgent, status: TaskStatus) -> bool:
+def _is_end_acknowledged(agent: RegisteredAgent, status: TaskStatus) -> bool:
     """Return whether the scheduler has acknowledged the end of a task, although the agent still reports it."""
     return status.state in TERMINAL and status.uuid in agent.acknowledged
 
 
-def _ended(agent: RegisteredAgent, reported: agent_protocol.RunningTask) -> MasterTask:
+def _make_ended_task(agent: RegisteredAgent, reported: agent_protocol.RunningTask) -> MasterTask:
     return MasterTask(
         reported.task,
         reported.framework_id.value,

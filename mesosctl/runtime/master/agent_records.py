@@ -40,22 +40,22 @@ class AgentRecords:
 
     def recover(self) -> Iterator[tuple[RegisteredAgent, float | None]]:
         """Yield each agent that earlier masters have stored, with the time at which it became unreachable, or None."""
-        self._durable = self._registrar.recovered(AGENTS)
+        self._durable = self._registrar.read_recovered(AGENTS)
         for agent_id, record in self._durable.items():
-            total = Resources.of(record.info.resources)
+            total = Resources.from_messages(record.info.resources)
             agent = RegisteredAgent(
                 id=agent_id, info=record.info, ip=record.ip, version="", total=total, registered=record.registered
             )
             agent.answers_probes = record.answers_probes
             yield agent, record.unreachable
 
-    def problem(self, agent: RegisteredAgent) -> str | None:
+    def find_storage_problem(self, agent: RegisteredAgent) -> str | None:
         """Return why the agent cannot be stored, or None."""
         # Check the record with all its optional fields set, as a later update may set them.
         record = AgentRecord(agent.info, agent.ip, agent.registered, unreachable=agent.registered, answers_probes=True)
         return self._registrar.problem(AGENTS, agent.id, record)
 
-    def hold(self, agent: RegisteredAgent, unreachable: float | None, done: Done) -> None:
+    def store(self, agent: RegisteredAgent, unreachable: float | None, done: Done) -> None:
         """Store an agent as admitted or, if `unreachable` is a time, as unreachable since then.
 
         `done` is called once the record is durable, which is at once if the same record is stored already.
@@ -65,11 +65,11 @@ class AgentRecords:
             done()
             return
 
-        def durable() -> None:
+        def on_stored() -> None:
             self._durable[agent.id] = record
             done()
 
-        self._registrar.put(AGENTS, agent.id, record, durable)
+        self._registrar.put(AGENTS, agent.id, record, on_stored)
 
     def drop(self, agent_id: str, done: Done = lambda: None) -> None:
         """Delete an agent's record, and call `done` once that is durable."""

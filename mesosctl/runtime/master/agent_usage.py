@@ -22,9 +22,9 @@ from mesosctl.runtime.master.server import Server
 from mesosctl.runtime.tls import Client
 from mesosctl.runtime.tls_choice import TlsChoice
 
-_SECONDS = 5.0
+_TIMEOUT_SECONDS = 5.0
 """How long an agent may take to answer, including the second during which it measures."""
-_AT_ONCE = 256
+_MAX_PARALLEL_REQUESTS = 256
 _MAX_BYTES = 2**22
 
 
@@ -33,9 +33,9 @@ def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
 
     In the query, `agent_id` selects agents, and `containers=false` asks only about their hosts.
     """
-    request_slots = asyncio.Semaphore(_AT_ONCE)
+    request_slots = asyncio.Semaphore(_MAX_PARALLEL_REQUESTS)
 
-    async def usage(request: web.Request, agent: RegisteredAgent) -> object:
+    async def fetch_usage(request: web.Request, agent: RegisteredAgent) -> object:
         """Return an agent's usage as raw JSON, or None if it gives no valid answer in time."""
         headers: dict[str, str] = {}
         login, key = login_of(request), server.delegation_keys.get(agent.stream or "")
@@ -46,7 +46,11 @@ def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
         url = URL(f"http://{agent.pid.partition('@')[2]}/monitor/usage")
         url = url.with_query(containers=request.query.get("containers", "true"))
         with suppress(aiohttp.ClientError, OSError, msgspec.DecodeError):
-            async with request_slots, asyncio.timeout(_SECONDS), aiohttp.ClientSession(headers=headers) as session:
+            async with (
+                request_slots,
+                asyncio.timeout(_TIMEOUT_SECONDS),
+                aiohttp.ClientSession(headers=headers) as session,
+            ):
                 answer = await ask_agent(session, url, None, agent.info.hostname, TlsChoice(tls))
                 body = bytearray()
                 while len(body) < _MAX_BYTES and (piece := await answer.content.readany()):
@@ -54,14 +58,14 @@ def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
                 return msgspec.json.decode(body, type=msgspec.Raw) if answer.status == 200 else None
         return None
 
-    async def handler(request: web.Request) -> web.Response:
+    async def handle_request(request: web.Request) -> web.Response:
         selected = request.query.getall("agent_id", [])
         agents = [agent for agent in server.master.state.agents.values() if not selected or agent.id in selected]
         connected = [agent for agent in agents if agent.connected]
-        answers = await asyncio.gather(*(usage(request, agent) for agent in connected))
+        answers = await asyncio.gather(*(fetch_usage(request, agent) for agent in connected))
         by_id = dict.fromkeys(agent.id for agent in agents) | {
             agent.id: answer for agent, answer in zip(connected, answers, strict=True)
         }
         return web.Response(body=msgspec.json.encode(by_id), content_type="application/json")
 
-    return web.get("/page/agents/usage", handler)
+    return web.get("/page/agents/usage", handle_request)

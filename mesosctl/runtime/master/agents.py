@@ -45,7 +45,7 @@ from mesosctl.runtime.master.tasks import MasterTasks
 from mesosctl.runtime.protocol.basics import AgentID, ExecutorID, TimeInfo
 from mesosctl.runtime.protocol.scheduler import Event
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
-from mesosctl.runtime.resources import Resources, ResourcesError, covering, with_checkpointed
+from mesosctl.runtime.resources import Resources, ResourcesError, apply_checkpointed, enlarge_to_cover
 
 log = logging.getLogger(__name__)
 
@@ -62,7 +62,7 @@ class Agents:
         self._reconciler = reconciler
         self._records = AgentRecords(state.registrar)
         self._removals = RateLimiter(state.clock, state.options.agent_removal_interval)
-        self.hosts = HostWatch(state, self._host_lost, self._store_again)
+        self.hosts = HostWatch(state, self._on_host_lost, self._update_stored_record)
         self._returning: set[str] = set()
         """Agents whose admission is being written to the registry."""
         self._arriving: set[str] = set()
@@ -110,7 +110,7 @@ class Agents:
             )
             return
         for agent in missing:
-            self._removals.acquire(partial(self._give_up, agent))
+            self._removals.acquire(partial(self._give_up_on_agent, agent))
 
     def register(self, stream: str, peer: str, message: agent_protocol.Register) -> None:
         """Handle the registration of a new or returning agent that connected on `stream` from the address `peer`.
@@ -142,14 +142,14 @@ class Agents:
             # The agent will try again after its removal is complete.
             self._state.emit(CloseAgent(stream))
             return
-        previous = self.known(agent_id)
+        previous = self.find_known(agent_id)
         if previous and message.order < previous.order:
             # This message is out of date: the agent has registered again since it was sent.
             self._state.emit(CloseAgent(stream))
             return
 
-        agent = self._new_record(message, agent_id, ip, total, previous)
-        if problem := self._records.problem(agent):
+        agent = self._build_record(message, agent_id, ip, total, previous)
+        if problem := self._records.find_storage_problem(agent):
             self._refuse(stream, problem)
             return
 
@@ -161,9 +161,9 @@ class Agents:
         if not agent_id:
             for prepare in self._state.arriving:
                 prepare(agent)
-        self._records.hold(agent, None, partial(self._admit, stream, agent, message))
+        self._records.store(agent, None, partial(self._admit, stream, agent, message))
 
-    def _new_record(
+    def _build_record(
         self,
         message: agent_protocol.Register,
         agent_id: str,
@@ -204,7 +204,7 @@ class Agents:
         is_stream_open = stream in self._arriving
         self._arriving.discard(stream)
 
-        previous = self.known(agent.id)
+        previous = self.find_known(agent.id)
         is_late = previous is not None and agent.order < previous.order
         if is_late or self._is_unwanted(agent):
             if is_stream_open:
@@ -216,7 +216,7 @@ class Agents:
         if agent_at_same_address is not None and agent_at_same_address.id != agent.id:
             self.remove(agent_at_same_address, "a new agent registered at the same address", "registered")
 
-        self.hosts.admitted(agent, has_restarted=not message.was_registered)
+        self.hosts.on_admitted(agent, has_restarted=not message.was_registered)
         was_unreachable = self._state.unreachable.pop(agent.id, None) is not None
         self._state.recovered.pop(agent.id, None)
         if not agent.reregistered:
@@ -225,8 +225,8 @@ class Agents:
         # If the agent is still registered, update its existing record, which holds its tasks.
         existing = self._state.agents.get(agent.id)
         if existing is not None:
-            self._leave(existing)
-            existing.come_back(agent)
+            self._clear_previous_registration(existing)
+            existing.update_from_registration(agent)
             agent = existing
         self._state.agents[agent.id] = agent
         self._state.counters["slave_reregistrations" if agent.reregistered else "slave_registrations"] += 1
@@ -235,7 +235,7 @@ class Agents:
         log.info("Agent %s is %s", agent, "back" if agent.reregistered else "registered")
         if existing is None:
             self._state.changed(AgentAdded(agent))
-        self._state.tell(
+        self._state.send_to_agent(
             agent,
             agent_protocol.Registered(
                 AgentID(agent.id),
@@ -246,9 +246,9 @@ class Agents:
         )
         if existing is not None:
             # The last change of its reservations may have been lost with the previous stream.
-            self._state.tell(agent, agent_protocol.Checkpoint(agent.checkpointed))
+            self._state.send_to_agent(agent, agent_protocol.Checkpoint(agent.checkpointed))
         if agent.reregistered:
-            self._describe(agent)
+            self._send_agent_news(agent)
 
         # Its tasks are counted before the allocator gets the agent, or their resources would be offered again.
         self._reconciler.reconcile(agent, message, was_unreachable=was_unreachable)
@@ -263,24 +263,24 @@ class Agents:
 
         # If the stream broke during the write, `on_disconnected` had no agent to deactivate yet, so call it again.
         if not is_stream_open:
-            self.disconnected(stream)
+            self.on_disconnected(stream)
 
-    def _describe(self, agent: RegisteredAgent) -> None:
+    def _send_agent_news(self, agent: RegisteredAgent) -> None:
         """Send the agent's current host name, zone and attributes to the frameworks that asked for such news."""
         for framework in self._state.frameworks.values():
-            if agent_news.are_wanted(framework.info):
-                self._state.send(framework, agent_news.event(agent.info))
+            if agent_news.is_requested_by(framework.info):
+                self._state.send(framework, agent_news.make_news_event(agent.info))
 
     def _give_up_predecessors(self, agent: RegisteredAgent) -> None:
         """After a failover, stop waiting for agents whose address a new one has taken."""
         for predecessor in [other for other in self._state.recovered.values() if other.pid == agent.pid]:
-            self._give_up(predecessor)
+            self._give_up_on_agent(predecessor)
 
     def _is_unwanted(self, agent: RegisteredAgent) -> bool:
         """Check whether an operator or a timeout excluded the agent while the registry was written."""
         return agent.id in self._state.gone or agent.id in self._departing or agent.machine in self._state.down
 
-    def known(self, agent_id: str) -> RegisteredAgent | None:
+    def find_known(self, agent_id: str) -> RegisteredAgent | None:
         """Find an agent that is registered, unreachable, or expected back after a failover."""
         unreachable = self._state.unreachable.get(agent_id)
         return (
@@ -289,7 +289,7 @@ class Agents:
             or (unreachable.agent if unreachable else None)
         )
 
-    def disconnected(self, stream: str) -> None:
+    def on_disconnected(self, stream: str) -> None:
         """Stop offering an agent whose stream broke, until it reconnects.
 
         A broken stream alone does not make the agent unreachable. Missed pings do.
@@ -300,14 +300,14 @@ class Agents:
             return
         log.warning("Agent %s is disconnected", agent)
         self._state.disconnect(agent)
-        self.hosts.disconnected(agent)
+        self.hosts.on_disconnected(agent)
         self._rescind_offers(agent)
         self._state.allocator.deactivate_agent(agent.id)
 
-    def ponged(self, agent: RegisteredAgent, withheld: agent_protocol.Withheld) -> None:
+    def on_pong(self, agent: RegisteredAgent, withheld: agent_protocol.Withheld) -> None:
         """Handle an agent's answer to a ping, which also lists the disks and ports that must not be offered for now."""
         agent.missed_pings, agent.ponged = 0, True
-        self.hosts.heard(agent)
+        self.hosts.on_heard(agent)
         if withheld != self._state.allocator.withheld(agent.id):
             self._state.allocator.withhold(agent.id, withheld)
             # Rescind the offers even if resources have become available again, because a disk or a port is never
@@ -323,17 +323,17 @@ class Agents:
         """
         if reason:
             self._state.counters[f"slave_removals/reason_{reason}"] += 1
-        self._depart(agent, partial(self._records.drop, agent.id), partial(self._removed, agent, cause))
+        self._begin_departure(agent, partial(self._records.drop, agent.id), partial(self._finish_removal, agent, cause))
 
-    def _removed(self, agent: RegisteredAgent, cause: str, state: TaskState = TaskState.TASK_LOST) -> None:
+    def _finish_removal(self, agent: RegisteredAgent, cause: str, state: TaskState = TaskState.TASK_LOST) -> None:
         """Report the tasks of a removed agent as `state`, and forget them and the agent."""
         log.warning("Removing agent %s with %d tasks: %s", agent, len(agent.tasks), cause)
         self._state.counters["slave_removals"] += 1
         for task in [*agent.tasks.values()]:
             framework = self._state.frameworks[task.framework_id]
-            self._lose(framework, task, state, f"Agent {agent.info.hostname} removed: {cause}")
+            self._report_task_lost(framework, task, state, f"Agent {agent.info.hostname} removed: {cause}")
             self._tasks.forget(task)
-        self._finish(agent)
+        self._drop_registered_agent(agent)
 
     def mark_gone(self, agent_id: str, since: float) -> None:
         """Remove an agent, registered or not, because an operator says that it and its tasks will not come back.
@@ -342,9 +342,9 @@ class Agents:
         """
         cause = "Agent has been marked gone"
         if agent := self._state.agents.get(agent_id):
-            self._state.tell(agent, agent_protocol.Refused(cause))
-            self._depart(
-                agent, lambda done: done(), partial(self._removed, agent, cause, TaskState.TASK_GONE_BY_OPERATOR)
+            self._state.send_to_agent(agent, agent_protocol.Refused(cause))
+            self._begin_departure(
+                agent, lambda done: done(), partial(self._finish_removal, agent, cause, TaskState.TASK_GONE_BY_OPERATOR)
             )
 
         self._records.drop(agent_id)
@@ -354,10 +354,10 @@ class Agents:
         for framework in self._state.frameworks.values():
             for task in [task for task in framework.unreachable.values() if task.agent_id == agent_id]:
                 reason = _Reason.REASON_AGENT_REMOVED_BY_OPERATOR
-                status = self._state.status(
+                status = self._state.make_status(
                     framework, task.id, agent_id, TaskState.TASK_GONE_BY_OPERATOR, reason, cause
                 )
-                self._state.update(framework, status)
+                self._state.send_status_update(framework, status)
                 task.state, task.told = status.state, status
                 task.statuses += (status,)
                 del framework.unreachable[task.id]
@@ -368,9 +368,11 @@ class Agents:
     def mark_unreachable(self, agent: RegisteredAgent) -> None:
         """Mark an agent that does not answer as unreachable. It may still come back with its tasks."""
         since = self._state.clock.now()
-        self._depart(agent, partial(self._records.hold, agent, since), partial(self._unreachable, agent, since))
+        self._begin_departure(
+            agent, partial(self._records.store, agent, since), partial(self._finish_marking_unreachable, agent, since)
+        )
 
-    def _unreachable(self, agent: RegisteredAgent, since: float) -> None:
+    def _finish_marking_unreachable(self, agent: RegisteredAgent, since: float) -> None:
         """Report the agent's tasks as TASK_UNREACHABLE, and move the agent to `State.unreachable`."""
         log.warning("Agent %s is not responding: marking it unreachable, with %d tasks", agent, len(agent.tasks))
         time = TimeInfo(nanoseconds=int(since * 1e9))
@@ -379,13 +381,13 @@ class Agents:
 
         for task in [*agent.tasks.values()]:
             framework = self._state.frameworks[task.framework_id]
-            self._lose(framework, task, TaskState.TASK_UNREACHABLE, "health check timed out", time)
-            framework.lose_sight_of(task)
+            self._report_task_lost(framework, task, TaskState.TASK_UNREACHABLE, "health check timed out", time)
+            framework.mark_task_unreachable(task)
 
         self._state.unreachable[agent.id] = Unreachable(agent, time)
-        self._finish(agent)
+        self._drop_registered_agent(agent)
 
-    def _give_up(self, agent: RegisteredAgent) -> None:
+    def _give_up_on_agent(self, agent: RegisteredAgent) -> None:
         """Mark an agent as unreachable because it did not register again after a failover."""
         # It may have come back while its removal waited for the rate limit.
         if self._state.recovered.get(agent.id) is not agent or agent.id in self._departing:
@@ -398,10 +400,10 @@ class Agents:
                 log.warning("Agent %s did not come back after the failover: marking it unreachable", agent)
                 self._state.counters["recovery_slave_removals"] += 1
                 self._state.unreachable[agent.id] = Unreachable(agent, TimeInfo(nanoseconds=int(since * 1e9)))
-                self._tell_failure(agent)
+                self._announce_failure(agent)
 
         self._departing.add(agent.id)
-        self._records.hold(agent, since, given_up)
+        self._records.store(agent, since, given_up)
 
     def forget(self, agent_id: str) -> None:
         """Forget an unreachable agent, unless it is reregistering."""
@@ -416,29 +418,29 @@ class Agents:
             # The removal is queued once. Pings continue while it waits, so that an answer can still cancel it.
             if agent.missed_pings == self._state.options.max_agent_ping_timeouts:
                 self._state.counters["slave_unreachable_scheduled"] += 1
-                self._removals.acquire(partial(self._timed_out, agent))
+                self._removals.acquire(partial(self._mark_unreachable_if_silent, agent))
         if agent.id in self._departing or self._state.agents.get(agent.id) is not agent:
             return
         agent.ponged = False
-        self._state.tell(agent, agent_protocol.Ping())
+        self._state.send_to_agent(agent, agent_protocol.Ping())
         agent.ping = self._state.clock.after(self._state.options.agent_ping_timeout, lambda: self._ping(agent))
 
-    def _host_lost(self, agent: RegisteredAgent) -> None:
+    def _on_host_lost(self, agent: RegisteredAgent) -> None:
         """Queue an agent to be marked unreachable before its usual timeout, because `HostWatch` found its host
         silent.
         """
         if agent.id in self._state.recovered:
-            self._removals.acquire(partial(self._give_up, agent))
+            self._removals.acquire(partial(self._give_up_on_agent, agent))
         else:
             self._state.counters["slave_unreachable_scheduled"] += 1
-            self._removals.acquire(partial(self._timed_out, agent))
+            self._removals.acquire(partial(self._mark_unreachable_if_silent, agent))
 
-    def _store_again(self, agent: RegisteredAgent) -> None:
+    def _update_stored_record(self, agent: RegisteredAgent) -> None:
         """Update the record of a registered agent, unless that would overwrite a newer one."""
         if agent.id not in self._departing and agent.id not in self._returning:
-            self._records.hold(agent, None, lambda: None)
+            self._records.store(agent, None, lambda: None)
 
-    def _timed_out(self, agent: RegisteredAgent) -> None:
+    def _mark_unreachable_if_silent(self, agent: RegisteredAgent) -> None:
         """Mark an agent unreachable once the rate limit on removals allows it, unless it has answered in the
         meantime.
         """
@@ -457,18 +459,18 @@ class Agents:
 
     # Reregistration.
 
-    def _leave(self, agent: RegisteredAgent) -> None:
+    def _clear_previous_registration(self, agent: RegisteredAgent) -> None:
         """Clear what is left of the previous registration of an agent."""
         if agent.ping:
             agent.ping.cancel()
-        self._hang_up(agent)
+        self._close_stream(agent)
         del self._state.agents_by_pid[agent.pid]
         self._rescind_offers(agent)
         self._state.allocator.remove_agent(agent.id)
 
     # Removal.
 
-    def _depart(self, agent: RegisteredAgent, write: Callable[[Done], object], finish: Done) -> None:
+    def _begin_departure(self, agent: RegisteredAgent, write: Callable[[Done], object], finish: Done) -> None:
         """Disconnect an agent, let `write` make its departure durable, then call `finish`."""
         if agent.id in self._departing:
             return
@@ -484,13 +486,13 @@ class Agents:
         if agent.ping:
             agent.ping.cancel()
         self._departing.add(agent.id)
-        self._hang_up(agent)
+        self._close_stream(agent)
         self._state.allocator.deactivate_agent(agent.id)
         del self._state.agents_by_pid[agent.pid]
 
         write(durable)
 
-    def _lose(
+    def _report_task_lost(
         self, framework: Framework, task: MasterTask, state: TaskState, message: str, since: TimeInfo | None = None
     ) -> None:
         """Tell a framework that it has lost a task along with its agent."""
@@ -501,14 +503,14 @@ class Agents:
         by_operator = state is TaskState.TASK_GONE_BY_OPERATOR
         reason = _Reason.REASON_AGENT_REMOVED_BY_OPERATOR if by_operator else _Reason.REASON_AGENT_REMOVED
         status = msgspec.structs.replace(
-            self._state.status(framework, task.id, task.agent_id, state, reason, message),
+            self._state.make_status(framework, task.id, task.agent_id, state, reason, message),
             executor_id=None if task.executor_id is None else ExecutorID(task.executor_id),
             unreachable_time=since,
         )
-        self._state.update(framework, status)
+        self._state.send_status_update(framework, status)
         self._tasks.record(task, status, status, recover=False)
 
-    def _finish(self, agent: RegisteredAgent) -> None:
+    def _drop_registered_agent(self, agent: RegisteredAgent) -> None:
         """Forget a departed agent's executors, offers and tasks, and tell operators and frameworks that it has left."""
         for executor in [*agent.executors.values()]:
             self._tasks.remove_executor(executor, recover=False)
@@ -517,15 +519,15 @@ class Agents:
         agent.tasks.clear()
         agent.used.clear()
         self._state.changed(AgentRemoved(agent))
-        self._tell_failure(agent)
+        self._announce_failure(agent)
 
-    def _tell_failure(self, agent: RegisteredAgent) -> None:
+    def _announce_failure(self, agent: RegisteredAgent) -> None:
         """Send every framework the FAILURE event for an agent."""
         for framework in self._state.frameworks.values():
             failure = Event.Failure(agent_id=AgentID(agent.id))
             self._state.send(framework, Event(type=Event.Type.FAILURE, failure=failure))
 
-    def _hang_up(self, agent: RegisteredAgent) -> None:
+    def _close_stream(self, agent: RegisteredAgent) -> None:
         if agent.stream is not None:
             self._state.emit(CloseAgent(agent.stream))
             self._state.disconnect(agent)
@@ -542,12 +544,12 @@ def _with_reservations(message: agent_protocol.Register, known: RegisteredAgent)
     resources to hold them, its resources are enlarged, because a refusal would stop all its tasks. Raises
     ResourcesError if the resources are invalid.
     """
-    info, resources = message.agent, Resources.of(message.agent.resources)
-    if (claimed := covering(resources, Resources.of(known.checkpointed))) != resources:
-        info = msgspec.structs.replace(info, resources=claimed.messages())
+    info, resources = message.agent, Resources.from_messages(message.agent.resources)
+    if (claimed := enlarge_to_cover(resources, Resources.from_messages(known.checkpointed))) != resources:
+        info = msgspec.structs.replace(info, resources=claimed.to_messages())
     return msgspec.structs.replace(message, agent=info, checkpointed=known.checkpointed)
 
 
 def total_resources(message: agent_protocol.Register) -> Resources:
     """Return the resources of an agent, with its dynamic reservations and volumes. Raises ResourcesError."""
-    return with_checkpointed(message.agent.resources, message.checkpointed)
+    return apply_checkpointed(message.agent.resources, message.checkpointed)

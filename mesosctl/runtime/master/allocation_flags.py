@@ -13,40 +13,40 @@ from mesosctl.runtime.protocol.codec import decode
 from mesosctl.runtime.resources import ResourcesError, check_role
 
 
-def allocation_options(flags: MasterFlags) -> AllocatorOptions:
+def parse_allocation_options(flags: MasterFlags) -> AllocatorOptions:
     """Return the allocator's options from the master's flags."""
     return AllocatorOptions(
         allocation_interval=flags.allocation_interval,
         min_allocatable=tuple(
-            _amounts(alternative) for alternative in flags.min_allocatable_resources.split("|") if alternative
+            _parse_amounts(alternative) for alternative in flags.min_allocatable_resources.split("|") if alternative
         ),
         filter_gpu_resources=flags.filter_gpu_resources,
-        fairness_excluded=frozenset(_names(flags.fair_sharing_excluded_resource_names or "")),
+        fairness_excluded=frozenset(_split_at_commas(flags.fair_sharing_excluded_resource_names or "")),
         recovery_timeout=flags.allocator_recovery_timeout,
         agent_recovery_factor=flags.allocator_agent_recovery_factor,
         domain=flags.domain,
     )
 
 
-def rate_limits(text: str | None) -> RateLimits | None:
+def parse_rate_limits(text: str | None) -> RateLimits | None:
     """Parse the JSON of `--rate_limits`. Return None if the flag is empty or not set."""
     return decode(RateLimits, text.encode()) if text else None
 
 
-def roles(text: str | None) -> frozenset[str] | None:
+def parse_roles(text: str | None) -> frozenset[str] | None:
     """Parse `--roles`, such as `a,b`, into the roles that frameworks may have. None allows any role."""
     if text is None:
         return None
-    names = frozenset(_names(text))
+    names = frozenset(_split_at_commas(text))
     for name in names:
         _check_role(name)
     return names
 
 
-def weights(text: str | None) -> dict[str, float]:
+def parse_weights(text: str | None) -> dict[str, float]:
     """Parse `--weights`, such as `a=2,b/c=0.5`, into the weight of each role."""
     by_role: dict[str, float] = {}
-    for pair in _names(text or ""):
+    for pair in _split_at_commas(text or ""):
         role, equals, number = pair.partition("=")
         if not equals:
             raise ValueError(f"Invalid weight: '{pair}'. --weights should be of the form 'role=weight,role=weight'")
@@ -64,11 +64,11 @@ def _check_role(role: str) -> None:
         raise ValueError(f"Invalid role '{role}': {error}") from None
 
 
-def _amounts(text: str) -> dict[str, float]:
+def _parse_amounts(text: str) -> dict[str, float]:
     """Parse a text such as `cpus:0.01;mem:32` into amounts by resource name."""
     pairs = (part.partition(":") for part in text.split(";") if part.strip())
     return {name.strip(): float(amount) for name, _, amount in pairs}
 
 
-def _names(text: str) -> list[str]:
+def _split_at_commas(text: str) -> list[str]:
     return [name.strip() for name in text.split(",") if name.strip()]

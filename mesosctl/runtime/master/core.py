@@ -35,7 +35,7 @@ from mesosctl.runtime.master.registry_gc import RegistryGc
 from mesosctl.runtime.master.reservations import Reservations
 from mesosctl.runtime.master.state import State
 from mesosctl.runtime.master.tasks import MasterTasks
-from mesosctl.runtime.master.validation.calls import problem_of_call
+from mesosctl.runtime.master.validation.calls import validate_call
 from mesosctl.runtime.master.weights import Weights
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.errors import Refusal
@@ -87,9 +87,9 @@ class Master:
         self._offers.start()
         self.inverse_offers.start()
 
-    def persisted(self) -> None:
+    def on_persisted(self) -> None:
         """Continue the work that waited for the last `Persist` action, whose changes are now durable."""
-        self.state.registrar.persisted()
+        self.state.registrar.on_persisted()
 
     # Schedulers.
 
@@ -101,7 +101,7 @@ class Master:
         # `check_call` has made sure of this.
         assert call.subscribe is not None
         self._frameworks.subscribe(stream, call.subscribe, pid)
-        self.operations.repeat(call.framework_id.value if call.framework_id else "")
+        self.operations.resend_statuses(call.framework_id.value if call.framework_id else "")
 
     def delay(self, call: Call) -> float:
         """Return how many seconds a scheduler's call must wait because of rate limits.
@@ -110,24 +110,24 @@ class Master:
         """
         if self._throttle is None:
             return 0.0
-        info = self.caller(call)
+        info = self.find_caller(call)
         return self._throttle.delay(info.principal if info else None)
 
-    def caller(self, call: Call) -> FrameworkInfo | None:
+    def find_caller(self, call: Call) -> FrameworkInfo | None:
         """Return the info of the framework that makes a call, or None if it is unknown."""
         if call.subscribe:
             return call.subscribe.framework_info
         framework = self.state.frameworks.get(call.framework_id.value if call.framework_id else "")
         return framework.info if framework else None
 
-    def scheduler_aborted(self, framework: Framework) -> None:
+    def on_scheduler_aborted(self, framework: Framework) -> None:
         """Make no more offers to a framework until it subscribes again."""
         self._frameworks.abort(framework)
 
-    def scheduler_disconnected(self, stream: str) -> None:
-        self._frameworks.disconnected(stream)
+    def on_scheduler_disconnected(self, stream: str) -> None:
+        self._frameworks.on_disconnected(stream)
 
-    def framework_for(self, call: Call, stream: str | None) -> Framework:
+    def find_framework_for_call(self, call: Call, stream: str | None) -> Framework:
         """Return the framework that makes a call other than SUBSCRIBE.
 
         `stream` is the request's Mesos-Stream-Id header. Raises Refusal (400, 403) unless the framework is currently
@@ -167,7 +167,7 @@ class Master:
         self._frameworks.remove(framework)
         self._offers.allocate_soon()
 
-    def call(self, framework: Framework, call: Call) -> int:
+    def handle_call(self, framework: Framework, call: Call) -> int:
         """Handle a scheduler's call other than SUBSCRIBE, and return the HTTP status of the answer.
 
         Raises Refusal if the call is rejected or not implemented.
@@ -196,7 +196,7 @@ class Master:
             case _Type.ACKNOWLEDGE if call.acknowledge:
                 self._tasks.acknowledge(framework, call.acknowledge)
                 # A draining agent may have been waiting for this acknowledgement.
-                self.draining.settle()
+                self.draining.finish_drains()
             case _Type.RECONCILE if call.reconcile:
                 self._reconciliation.reconcile(framework, call.reconcile)
             case _Type.RECONCILE_OPERATIONS if call.reconcile_operations:
@@ -204,7 +204,7 @@ class Master:
             case _Type.ACKNOWLEDGE_OPERATION_STATUS if call.acknowledge_operation_status:
                 self.operations.acknowledge(framework, call.acknowledge_operation_status)
             case _Type.MESSAGE if call.message:
-                self._tasks.message(framework, call.message)
+                self._tasks.forward_scheduler_message(framework, call.message)
             case _Type.REQUEST:
                 # This call is only a hint, which Apache Mesos' allocator ignores too.
                 pass
@@ -221,18 +221,18 @@ class Master:
         """Handle the registration of an agent that connected from the address `peer`. It is answered on `stream`."""
         self._agents.register(stream, peer, message)
 
-    def known_agent(self, agent_id: str) -> RegisteredAgent | None:
+    def find_known_agent(self, agent_id: str) -> RegisteredAgent | None:
         """Find an agent that is registered, unreachable, or expected back after a failover."""
-        return self._agents.known(agent_id)
+        return self._agents.find_known(agent_id)
 
-    def agent_disconnected(self, stream: str) -> None:
-        self._agents.disconnected(stream)
+    def on_agent_disconnected(self, stream: str) -> None:
+        self._agents.on_disconnected(stream)
 
-    def host_probed(self, agent_id: str, answer: HostAnswer) -> None:
+    def on_host_probed(self, agent_id: str, answer: HostAnswer) -> None:
         """Handle the result of a `ProbeHost` action, which tests whether an agent's host is running."""
-        self._agents.hosts.probed(agent_id, answer)
+        self._agents.hosts.on_probed(agent_id, answer)
 
-    def agent_message(self, stream: str, message: agent_protocol.FromAgent) -> None:
+    def handle_agent_message(self, stream: str, message: agent_protocol.FromAgent) -> None:
         """Handle any message from an agent other than its registration.
 
         Raises Refusal (400) if no agent is registered on that stream.
@@ -243,16 +243,16 @@ class Master:
 
         match message:
             case agent_protocol.StatusUpdate():
-                self._tasks.updated(agent, message)
+                self._tasks.on_status_update(agent, message)
             case agent_protocol.ExecutorExited():
-                self._tasks.executor_exited(agent, message)
+                self._tasks.on_executor_exited(agent, message)
             case agent_protocol.ExecutorMessage():
-                self._tasks.executor_message(agent, message)
+                self._tasks.forward_executor_message(agent, message)
             case agent_protocol.History():
                 self._reconciler.add_history(agent, message)
             case agent_protocol.Pong():
-                self._agents.ponged(agent, message.withheld)
-                self.draining.settle()
+                self._agents.on_pong(agent, message.withheld)
+                self.draining.finish_drains()
             case agent_protocol.Unregister():
                 self.state.counters["messages_unregister_slave"] += 1
                 self._agents.remove(agent, "the agent unregistered", "unregistered")
@@ -262,5 +262,5 @@ class Master:
 
 def check_call(call: Call) -> None:
     """Raise Refusal (400) if a scheduler's call is malformed, for example if it lacks a required field."""
-    if problem := problem_of_call(call):
+    if problem := validate_call(call):
         raise Refusal(400, f"Failed to validate scheduler::Call: {problem}")

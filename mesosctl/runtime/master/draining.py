@@ -58,19 +58,19 @@ class Draining:
         """Agents that have finished draining, while that fact is being written to the registry."""
         self._predecessors: dict[str, list[str]] = {}
         """For each agent that is being admitted, the ids of the agents whose restriction it has inherited."""
-        state.arriving.append(self._inherit)
-        state.admitted.append(self._admitted)
+        state.arriving.append(self._inherit_restriction)
+        state.admitted.append(self._apply_restriction)
 
     def recover(self) -> None:
         """Read the restrictions and the gone agents from the registry."""
-        self._restrictions = self._state.registrar.recovered(RESTRICTIONS)
-        self._state.gone |= {name: gone.since for name, gone in self._state.registrar.recovered(GONE).items()}
+        self._restrictions = self._state.registrar.read_recovered(RESTRICTIONS)
+        self._state.gone |= {name: gone.since for name, gone in self._state.registrar.read_recovered(GONE).items()}
 
     def drain(self, agent_id: str, max_grace_period: DurationInfo | None, *, mark_gone: bool) -> RegistryChange:
         """Return the change for DRAIN_AGENT. Raises Refusal (400) if the agent is unknown."""
         self._check_known(agent_id)
         config = DrainConfig(max_grace_period=max_grace_period, mark_gone=mark_gone)
-        return self._restrict(agent_id, Restriction(DrainInfo(DrainState.DRAINING, config)))
+        return self._make_restriction_change(agent_id, Restriction(DrainInfo(DrainState.DRAINING, config)))
 
     def deactivate(self, agent_id: str) -> RegistryChange:
         """Return the change for DEACTIVATE_AGENT, which stops the agent's offers but leaves its tasks running.
@@ -78,7 +78,7 @@ class Draining:
         Raises Refusal (400) if the agent is unknown.
         """
         self._check_known(agent_id)
-        return self._restrict(agent_id, self._restrictions.get(agent_id, Restriction()))
+        return self._make_restriction_change(agent_id, self._restrictions.get(agent_id, Restriction()))
 
     def reactivate(self, agent_id: str) -> RegistryChange:
         """Return the change for REACTIVATE_AGENT, which lifts the restriction so that the agent is offered again.
@@ -92,8 +92,10 @@ class Draining:
         if restriction.drain and restriction.drain.state is DrainState.DRAINING:
             raise Refusal(400, "Agent is still in the DRAINING state")
 
-        known_agent = self._agents.known(agent_id)
-        lifted_ids = dict.fromkeys([*(self._restricted_at(known_agent) if known_agent else ()), agent_id])
+        known_agent = self._agents.find_known(agent_id)
+        lifted_ids = dict.fromkeys(
+            [*(self._find_restricted_at_same_address(known_agent) if known_agent else ()), agent_id]
+        )
 
         def take_effect() -> None:
             for lifted_id in lifted_ids:
@@ -115,9 +117,9 @@ class Draining:
         """
         if agent_id in self._state.gone:
             return RegistryChange((), lambda: None)
-        if not self._agents.known(agent_id):
+        if not self._agents.find_known(agent_id):
             raise Refusal(404, f"Agent '{agent_id}' not found")
-        return self._gone(agent_id)
+        return self._make_gone_change(agent_id)
 
     def forget(self, agent_id: str) -> None:
         """Forget a gone agent."""
@@ -126,7 +128,7 @@ class Draining:
     def is_restricted(self, agent_id: str) -> bool:
         return agent_id in self._restrictions
 
-    def settle(self) -> None:
+    def finish_drains(self) -> None:
         """Mark each draining agent that has no tasks left as drained, or as gone if the operator asked for that.
 
         Call this whenever a task may have ended.
@@ -143,27 +145,31 @@ class Draining:
             if agent_id not in self._settling:
                 self._settling.add(agent_id)
                 drained = Restriction(replace(drain, state=DrainState.DRAINED))
-                change = self._gone(agent_id) if drain.config.mark_gone else self._restrict(agent_id, drained)
+                change = (
+                    self._make_gone_change(agent_id)
+                    if drain.config.mark_gone
+                    else self._make_restriction_change(agent_id, drained)
+                )
                 commit(change, self._state.registrar, partial(self._settling.discard, agent_id))
 
     def _check_known(self, agent_id: str) -> None:
-        if not self._agents.known(agent_id):
+        if not self._agents.find_known(agent_id):
             raise Refusal(400, "Unknown agent")
 
-    def _restrict(self, agent_id: str, restriction: Restriction) -> RegistryChange:
+    def _make_restriction_change(self, agent_id: str, restriction: Restriction) -> RegistryChange:
         """Return the change that stores a restriction, applies it, and rescinds the agent's offers."""
 
         def take_effect() -> None:
             self._restrictions[agent_id] = restriction
             if agent := self._state.agents.get(agent_id):
-                self._admitted(agent)
+                self._apply_restriction(agent)
                 for offer in [*agent.offers.values()]:
                     self._offers.rescind(offer)
-                self.settle()
+                self.finish_drains()
 
         return RegistryChange((Record(RESTRICTIONS, agent_id, restriction),), take_effect)
 
-    def _gone(self, agent_id: str) -> RegistryChange:
+    def _make_gone_change(self, agent_id: str) -> RegistryChange:
         """Return the change that marks an agent gone and deletes its restriction."""
         gone = Gone(self._state.clock.now())
 
@@ -173,25 +179,25 @@ class Draining:
 
         return RegistryChange((Record(RESTRICTIONS, agent_id, None), Record(GONE, agent_id, gone)), take_effect)
 
-    def _restricted_at(self, agent: RegisteredAgent) -> list[str]:
+    def _find_restricted_at_same_address(self, agent: RegisteredAgent) -> list[str]:
         """Return the ids of the restricted agents that have the host name, address and port of this one."""
         agent_ids: list[str] = []
         for agent_id in self._restrictions:
-            other = self._agents.known(agent_id)
+            other = self._agents.find_known(agent_id)
             if other and (other.machine, other.pid) == (agent.machine, agent.pid):
                 agent_ids.append(agent_id)
         return agent_ids
 
-    def _inherit(self, agent: RegisteredAgent) -> None:
+    def _inherit_restriction(self, agent: RegisteredAgent) -> None:
         """Give a new agent the restriction of its predecessor, unless the predecessor was to be marked gone."""
-        for predecessor in self._restricted_at(agent):
+        for predecessor in self._find_restricted_at_same_address(agent):
             restriction = self._restrictions[predecessor]
             if restriction.drain is None or not restriction.drain.config.mark_gone:
                 self._predecessors.setdefault(agent.id, []).append(predecessor)
                 self._restrictions[agent.id] = restriction
                 self._state.registrar.put(RESTRICTIONS, agent.id, restriction)
 
-    def _admitted(self, agent: RegisteredAgent) -> None:
+    def _apply_restriction(self, agent: RegisteredAgent) -> None:
         """Enforce the restriction, if any, of an agent that has just registered or whose restriction has changed.
 
         Stop offering the agent and, if it is draining, kill its tasks.
@@ -211,9 +217,9 @@ class Draining:
             agent.drain_started = agent.drain_started or self._state.clock.now()
             for task in agent.tasks.values():
                 if not task.ended:
-                    self._kill(agent, task, drain.config.max_grace_period)
+                    self._kill_task(agent, task, drain.config.max_grace_period)
 
-    def _kill(self, agent: RegisteredAgent, task: MasterTask, max_grace_period: DurationInfo | None) -> None:
+    def _kill_task(self, agent: RegisteredAgent, task: MasterTask, max_grace_period: DurationInfo | None) -> None:
         """Tell an agent to kill a task, with the task's grace period cut to `max_grace_period` if that is set."""
         framework_id = self._state.frameworks[task.framework_id].framework_id
         agent.killed.add((task.framework_id, task.id))
@@ -224,4 +230,4 @@ class Draining:
             policy = KillPolicy(
                 min(task_grace_period or _USUAL_GRACE, max_grace_period, key=lambda duration: duration.nanoseconds)
             )
-        self._state.tell(agent, agent_protocol.KillTask(framework_id, task.info.task_id, policy))
+        self._state.send_to_agent(agent, agent_protocol.KillTask(framework_id, task.info.task_id, policy))

@@ -14,7 +14,7 @@ from itertools import chain
 
 from aiohttp import hdrs, web
 
-from mesosctl.runtime.addresses import address_text
+from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.daemon import log_file
 from mesosctl.runtime.http.answers import empty_response
@@ -22,9 +22,9 @@ from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.common_endpoints import common_routes, view_route, with_older_names
 from mesosctl.runtime.http.files import Files
 from mesosctl.runtime.http.log_level import LogLevel
-from mesosctl.runtime.http.numbers import whole_number
-from mesosctl.runtime.http.pieces import Later, Shared
-from mesosctl.runtime.http.redaction import shown_to
+from mesosctl.runtime.http.numbers import parse_whole_number
+from mesosctl.runtime.http.pieces import Later, SharedResponses
+from mesosctl.runtime.http.redaction import redact_for_caller
 from mesosctl.runtime.http.system import system_metrics
 from mesosctl.runtime.master.agent_files import agent_file_routes
 from mesosctl.runtime.master.agent_usage import agent_usage_route
@@ -35,16 +35,16 @@ from mesosctl.runtime.master.operator.subscribers import Subscribers
 from mesosctl.runtime.master.records import MasterTask
 from mesosctl.runtime.master.server import Server
 from mesosctl.runtime.master.state import State
-from mesosctl.runtime.master.views.agents import full_agent_view, recovered_agent_view
-from mesosctl.runtime.master.views.frameworks import framework_view
-from mesosctl.runtime.master.views.metrics import metrics_view
-from mesosctl.runtime.master.views.overview import state_view, summary_view
-from mesosctl.runtime.master.views.roles import roles_view
+from mesosctl.runtime.master.views.agents import make_full_agent_view, make_recovered_agent_view
+from mesosctl.runtime.master.views.frameworks import make_framework_view
+from mesosctl.runtime.master.views.metrics import collect_metrics
+from mesosctl.runtime.master.views.overview import make_state_view, make_summary_view
+from mesosctl.runtime.master.views.roles import make_roles_view
 from mesosctl.runtime.master.views.tasks import select_tasks
-from mesosctl.runtime.master.views.visible import visible
+from mesosctl.runtime.master.views.visible import filter_state
 from mesosctl.runtime.pages import page_routes
 from mesosctl.runtime.tls import Client
-from mesosctl.runtime.version import about
+from mesosctl.runtime.version import describe_version
 
 LOG = "/master/log"
 """The virtual path under which `/files/` serves the master's log."""
@@ -53,7 +53,7 @@ View = Callable[[State, Mapping[str, str], Permit], object]
 """Builds an endpoint's JSON from the state, the query parameters and the user's permit."""
 
 
-def routes(server: Server, flags: Mapping[str, str], tls: Client | None = None) -> list[web.RouteDef]:
+def build_routes(server: Server, flags: Mapping[str, str], tls: Client | None = None) -> list[web.RouteDef]:
     """Return the master's routes for operators, and connect the operators' event stream to the master's state.
 
     `flags` are the master's flags as `/flags` shows them. `tls` is for connections to agents that use HTTPS.
@@ -64,14 +64,14 @@ def routes(server: Server, flags: Mapping[str, str], tls: Client | None = None) 
 
     max_subscribers = int(flags["max_operator_event_stream_subscribers"])
     subscribers = Subscribers(state, max_subscribers)
-    state.changed = subscribers.changed
+    state.changed = subscribers.on_change
 
     async def metrics() -> dict[str, float]:
         extra_metrics = {
             "master/operator_event_stream_subscribers": float(len(subscribers)),
             "registrar/log/ensemble_size": 2.0 * int(flags.get("quorum", "1")) - 1,
         }
-        return await metrics_view(state) | system_metrics() | extra_metrics
+        return await collect_metrics(state) | system_metrics() | extra_metrics
 
     context = MasterContext(
         master=server.master,
@@ -83,69 +83,73 @@ def routes(server: Server, flags: Mapping[str, str], tls: Client | None = None) 
     )
 
     views: dict[str, View] = {
-        "/state": lambda state, query, permit: state_view(
-            state, about(), flags if permit.allows("view_flags") else None, Later
+        "/state": lambda state, query, permit: make_state_view(
+            state, describe_version(), flags if permit.allows("view_flags") else None, Later
         ),
-        "/state-summary": lambda state, query, permit: summary_view(state),
-        "/slaves": _slaves,
-        "/frameworks": _frameworks,
-        "/tasks": _tasks,
-        "/roles": lambda state, query, permit: roles_view(state, permit),
+        "/state-summary": lambda state, query, permit: make_summary_view(state),
+        "/slaves": _build_agents_view,
+        "/frameworks": _build_frameworks_view,
+        "/tasks": _build_tasks_view,
+        "/roles": lambda state, query, permit: make_roles_view(state, permit),
     }
 
-    shared = Shared()
+    shared = SharedResponses()
     return [
         *with_older_names(
-            (view_route(path, partial(_view, state, shared, view)) for path, view in views.items()),
+            (view_route(path, partial(_answer_with_view, state, shared, view)) for path, view in views.items()),
             "/state",
             "/tasks",
             "/roles",
         ),
-        web.route(hdrs.METH_ANY, "/redirect", partial(_redirect, state)),
+        web.route(hdrs.METH_ANY, "/redirect", partial(_redirect_to_this_master, state)),
         *common_routes(context),
         *MasterOperatorApi(context).routes(),
-        *older.routes(context),
+        *older.build_routes(context),
         *page_routes("master"),
         agent_usage_route(server, tls),
         *agent_file_routes(server, tls, delegates="logins" in flags),
     ]
 
 
-def _view(state: State, shared: Shared, view: View, request: web.Request) -> object:
+def _answer_with_view(state: State, shared: SharedResponses, view: View, request: web.Request) -> object:
     """Answer a request with a view of the part of the state that the user may see.
 
     Concurrent requests with the same view, viewer and query share the work of building the response.
     """
     permit = permit_of(request)
     key = view, permit.viewer, tuple(sorted(request.query.items()))
-    return shared.answer(key, lambda: shown_to(permit, view(visible(state, permit), request.query, permit)))
+    return shared.answer(
+        key, lambda: redact_for_caller(permit, view(filter_state(state, permit), request.query, permit))
+    )
 
 
-async def _redirect(state: State, request: web.Request) -> web.StreamResponse:
+async def _redirect_to_this_master(state: State, request: web.Request) -> web.StreamResponse:
     """Answer `/redirect`, which points to the leader. Only the leader gets here: see `leadership.py`."""
     info = state.options.info
-    return empty_response(307, {hdrs.LOCATION: f"//{address_text(info.hostname or '', info.port)}"})
+    return empty_response(307, {hdrs.LOCATION: f"//{format_host_and_port(info.hostname or '', info.port)}"})
 
 
-def _slaves(state: State, query: Mapping[str, str], permit: Permit) -> object:
+def _build_agents_view(state: State, query: Mapping[str, str], permit: Permit) -> object:
     """Return the JSON of `/slaves`: the registered agents, and those that are expected back after a failover."""
     requested_id = query.get("slave_id")
     agents = [agent for agent in state.agents.values() if requested_id in (None, agent.id)]
-    recovered = [recovered_agent_view(agent) for agent in state.recovered.values() if requested_id in (None, agent.id)]
-    return {"slaves": Later(full_agent_view, agents), "recovered_slaves": recovered}
+    recovered = [
+        make_recovered_agent_view(agent) for agent in state.recovered.values() if requested_id in (None, agent.id)
+    ]
+    return {"slaves": Later(make_full_agent_view, agents), "recovered_slaves": recovered}
 
 
-def _frameworks(state: State, query: Mapping[str, str], permit: Permit) -> object:
+def _build_frameworks_view(state: State, query: Mapping[str, str], permit: Permit) -> object:
     """Return the JSON of `/frameworks`: the current and the completed frameworks."""
     requested_id = query.get("framework_id")
     return {
         "frameworks": [
-            framework_view(framework, Later)
+            make_framework_view(framework, Later)
             for framework in state.frameworks.values()
             if requested_id in (None, framework.id)
         ],
         "completed_frameworks": [
-            framework_view(framework, Later)
+            make_framework_view(framework, Later)
             for framework in state.completed.values()
             if requested_id in (None, framework.id)
         ],
@@ -153,24 +157,24 @@ def _frameworks(state: State, query: Mapping[str, str], permit: Permit) -> objec
     }
 
 
-async def _tasks(state: State, query: Mapping[str, str], permit: Permit) -> object:
+async def _build_tasks_view(state: State, query: Mapping[str, str], permit: Permit) -> object:
     """Return the JSON of `/tasks`: one page of the current and completed tasks that match the query."""
     completed_tasks = chain.from_iterable(
         framework.completed for framework in (*state.frameworks.values(), *state.completed.values())
     )
     tasks = await select_tasks(
         chain(state.tasks(), completed_tasks),
-        limit=_number(query, "limit", 100),
-        offset=_number(query, "offset", 0),
+        limit=_read_query_number(query, "limit", 100),
+        offset=_read_query_number(query, "offset", 0),
         ascending=query.get("order") == "asc",
         framework_id=query.get("framework_id"),
         task_id=query.get("task_id"),
-        matches=_search(state, query["search"].lower()) if query.get("search") else None,
+        matches=_make_search_filter(state, query["search"].lower()) if query.get("search") else None,
     )
     return {"tasks": tasks}
 
 
-def _search(state: State, text: str) -> Callable[[MasterTask], bool]:
+def _make_search_filter(state: State, text: str) -> Callable[[MasterTask], bool]:
     """Return a function that checks whether a task's id, name, state, host or framework name contains `text`.
 
     `text` must be in lower case. The master's web UI uses this search.
@@ -187,8 +191,8 @@ def _search(state: State, text: str) -> Callable[[MasterTask], bool]:
     return matches
 
 
-def _number(query: Mapping[str, str], name: str, default: int) -> int:
+def _read_query_number(query: Mapping[str, str], name: str, default: int) -> int:
     """Return a numeric query parameter. Like Apache Mesos, use `default` if it is missing or not a number."""
     with suppress(ValueError):
-        return whole_number(query.get(name, ""))
+        return parse_whole_number(query.get(name, ""))
     return default

@@ -20,17 +20,17 @@ from mesosctl.runtime.master.actions import (
     FrameworkUpdated,
     ToScheduler,
 )
-from mesosctl.runtime.master.allocator import compiled
+from mesosctl.runtime.master.allocator import compile_constraints
 from mesosctl.runtime.master.offers import Offers
 from mesosctl.runtime.master.records import Framework, MasterTask
 from mesosctl.runtime.master.state import State
 from mesosctl.runtime.master.tasks import MasterTasks
 from mesosctl.runtime.master.validation.frameworks import (
-    problem_of_framework,
-    problem_of_principal,
-    problem_of_update,
-    roles_of,
-    unknown_role,
+    get_framework_roles,
+    has_unknown_role,
+    validate_framework,
+    validate_framework_update,
+    validate_same_principal,
 )
 from mesosctl.runtime.protocol.basics import FrameworkID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
@@ -60,35 +60,35 @@ class Frameworks:
         scheduler's address if it uses the old libmesos driver instead of HTTP.
         """
         info = call.framework_info
-        problem = problem_of_framework(info, call.suppressed_roles, self._state.options)
-        problem = problem or self._problem_of_constraints(call) or self._problem_of_roles(info)
+        problem = validate_framework(info, call.suppressed_roles, self._state.options)
+        problem = problem or self._find_constraints_problem(call) or self._find_roles_problem(info)
 
         existing = self._state.frameworks.get(info.id.value) if info.id else None
         if problem is None and info.id and info.id.value in self._state.completed:
             problem = "Framework has been removed"
         # A framework that has no principal yet may gain one.
         if problem is None and existing and existing.info.principal:
-            problem = problem_of_principal(existing.info, info)
+            problem = validate_same_principal(existing.info, info)
         if problem is None and existing is None:
-            problem = self._problem_of_room()
+            problem = self._find_limit_problem()
 
         if problem is not None:
             log.warning(
                 "Refusing framework %s (%s): %s", info.id.value if info.id else "without id", info.name, problem
             )
-            self._fail(stream, problem)
+            self._close_with_error(stream, problem)
         elif existing:
             self._resubscribe(existing, stream, call, pid)
         else:
-            self._subscribe(stream, call, pid)
+            self._subscribe_new(stream, call, pid)
 
     def abort(self, framework: Framework) -> None:
         """Make no more offers to a framework until it subscribes again. Its tasks continue."""
         framework.aborted = True
         self._state.allocator.deactivate_framework(framework.id)
-        self._take_offers(framework)
+        self._withdraw_offers(framework)
 
-    def disconnected(self, stream: str) -> None:
+    def on_disconnected(self, stream: str) -> None:
         """Stop the offers to a framework whose stream broke, and remove it unless it is back within its failover
         timeout.
         """
@@ -104,9 +104,9 @@ class Frameworks:
             framework.info.name,
             framework.info.failover_timeout,
         )
-        self._leave_stream(framework)
+        self._detach_stream(framework)
         self._state.allocator.deactivate_framework(framework.id)
-        self._take_offers(framework)
+        self._withdraw_offers(framework)
         framework.failover = self._state.clock.after(framework.info.failover_timeout, lambda: self.remove(framework))
 
     def remove(self, framework: Framework) -> None:
@@ -114,32 +114,32 @@ class Frameworks:
         frameworks.
         """
         log.info("Removing framework %s (%s) with %d tasks", framework.id, framework.info.name, len(framework.tasks))
-        self._take_offers(framework)
+        self._withdraw_offers(framework)
         for agent in self._state.agents.values():
-            self._state.tell(agent, agent_protocol.ShutdownFramework(framework.framework_id))
+            self._state.send_to_agent(agent, agent_protocol.ShutdownFramework(framework.framework_id))
 
         # Record the tasks as killed now, without waiting for the agents to confirm it.
         for task in [*framework.tasks.values()]:
-            self._kill(framework, task)
+            self._record_task_killed(framework, task)
         for executor in [*framework.executors.values()]:
             self._tasks.remove_executor(executor)
 
         for task in [*framework.unreachable.values()]:
-            status = self._removed(framework, task)
+            status = self._make_killed_status(framework, task)
             task.state, task.told = status.state, status
             task.statuses += (status,)
             framework.complete(task)
         framework.unreachable.clear()
 
         stream = framework.stream
-        self._leave_stream(framework)
+        self._detach_stream(framework)
         if stream is not None:
             self._state.emit(CloseScheduler(stream))
 
         framework.unregistered = self._state.clock.now()
         self._state.allocator.remove_framework(framework.id)
         del self._state.frameworks[framework.id]
-        self._complete(framework)
+        self._add_to_completed(framework)
         self._state.changed(FrameworkRemoved(framework))
 
     def recover(self, info: FrameworkInfo) -> Framework:
@@ -147,7 +147,7 @@ class Frameworks:
 
         The framework gets no offers until its scheduler subscribes again.
         """
-        framework = self._new(info)
+        framework = self._create_framework(info)
         framework.recovered = True
         self._state.frameworks[framework.id] = framework
         self._state.allocator.add_framework(framework.id, info, active=False)
@@ -158,9 +158,9 @@ class Frameworks:
         """Add a framework to the completed ones, because an agent reports that an earlier master removed it."""
         framework_id = info.id.value if info.id else ""
         if framework_id not in self._state.frameworks and framework_id not in self._state.completed:
-            framework = self._new(info)
+            framework = self._create_framework(info)
             framework.unregistered = self._state.clock.now()
-            self._complete(framework)
+            self._add_to_completed(framework)
 
     def revive(self, framework: Framework, call: Call.Revive | None) -> None:
         """Handle REVIVE: resume offers for the given roles, or for all of the framework's roles if none is given.
@@ -168,7 +168,7 @@ class Frameworks:
         A call with a role that the framework does not have is ignored.
         """
         roles = call.roles if call else ()
-        if not unknown_role(framework, roles):
+        if not has_unknown_role(framework, roles):
             framework.suppressed -= set(roles or framework.roles)
             self._state.allocator.revive(framework.id, roles)
             self._offers.allocate_soon()
@@ -179,44 +179,44 @@ class Frameworks:
         A call with a role that the framework does not have is ignored.
         """
         roles = call.roles if call else ()
-        if not unknown_role(framework, roles):
+        if not has_unknown_role(framework, roles):
             framework.suppressed |= set(roles or framework.roles)
             self._state.allocator.suppress(framework.id, roles)
 
     def update(self, framework: Framework, call: Call.UpdateFramework) -> None:
         """Handle UPDATE_FRAMEWORK. Raises Refusal if the info is invalid, or changes a field that cannot change."""
         info = call.framework_info
-        problem = problem_of_framework(info, call.suppressed_roles, self._state.options)
+        problem = validate_framework(info, call.suppressed_roles, self._state.options)
         if problem is not None:
             raise Refusal(400, f"Supplied FrameworkInfo is not valid: {problem}")
-        problem = problem_of_update(framework.info, info) or self._problem_of_constraints(call)
+        problem = validate_framework_update(framework.info, info) or self._find_constraints_problem(call)
         if problem is not None:
             raise Refusal(400, problem)
-        if problem := self._problem_of_roles(info):
+        if problem := self._find_roles_problem(info):
             raise Refusal(403, problem)
 
-        self._change(framework, info, call)
+        self._apply_update(framework, info, call)
         self._state.changed(FrameworkUpdated(framework))
         self._offers.allocate_soon()
 
-    def _subscribe(self, stream: str, call: Call.Subscribe, pid: str | None) -> None:
+    def _subscribe_new(self, stream: str, call: Call.Subscribe, pid: str | None) -> None:
         """Add a framework that this master does not know, with a new id if it has none, and confirm its
         subscription.
         """
         info = call.framework_info
         if info.id is None or not info.id.value:
             info = msgspec.structs.replace(info, id=FrameworkID(self._state.new_framework_id()))
-        framework = self._new(info)
+        framework = self._create_framework(info)
         framework.suppressed = set(call.suppressed_roles)
         framework.offer_constraints = call.offer_constraints or OfferConstraints()
         self._state.frameworks[framework.id] = framework
 
-        constraints = compiled(call.offer_constraints, self._state.options.regex_size)
+        constraints = compile_constraints(call.offer_constraints, self._state.options.regex_size)
         self._state.allocator.add_framework(
             framework.id, info, suppressed=call.suppressed_roles, constraints=constraints
         )
 
-        self._greet(framework, stream, pid)
+        self._confirm_subscription(framework, stream, pid)
         self._state.changed(FrameworkAdded(framework))
 
     def _resubscribe(self, framework: Framework, stream: str, call: Call.Subscribe, pid: str | None) -> None:
@@ -224,69 +224,71 @@ class Frameworks:
         if framework.stream is not None:
             previous_stream = framework.stream
             log.info("Another scheduler is taking over framework %s (%s)", framework.id, framework.info.name)
-            self._leave_stream(framework)
-            self._fail(previous_stream, "Framework failed over")
+            self._detach_stream(framework)
+            self._close_with_error(previous_stream, "Framework failed over")
 
         # A framework keeps its user and checkpointing, as agents rely on them.
         info = msgspec.structs.replace(
             call.framework_info, user=framework.info.user, checkpoint=framework.info.checkpoint
         )
-        self._take_offers(framework)
-        self._change(framework, info, call)
+        self._withdraw_offers(framework)
+        self._apply_update(framework, info, call)
 
         # Deactivating the framework drops the offer filters that its previous scheduler set.
         self._state.allocator.deactivate_framework(framework.id)
         self._state.allocator.activate_framework(framework.id)
         framework.recovered = False
         framework.reregistered = self._state.clock.now()
-        self._greet(framework, stream, pid)
+        self._confirm_subscription(framework, stream, pid)
         self._state.changed(FrameworkUpdated(framework))
 
-    def _problem_of_room(self) -> str | None:
+    def _find_limit_problem(self) -> str | None:
         """Return an error message if one more framework would exceed the master's limit, or else None."""
         limits, count = self._state.options.limits, len(self._state.frameworks) + 1
         if count <= limits.of(FRAMEWORKS):
             return None
         return f"With this framework the master {limits.refusal(FRAMEWORKS, count)}"
 
-    def _problem_of_roles(self, info: FrameworkInfo) -> str | None:
+    def _find_roles_problem(self, info: FrameworkInfo) -> str | None:
         """Return an error message if the access control lists forbid one of the framework's roles, or else None."""
-        permit, roles = self._state.permit(info), roles_of(info)
+        permit, roles = self._state.permit(info), get_framework_roles(info)
         if all(permit.allows("register_frameworks", role) for role in roles):
             return None
         return f"Not authorized to use roles '{{ {', '.join(sorted(roles))} }}'"
 
-    def _problem_of_constraints(self, call: Call.Subscribe | Call.UpdateFramework) -> str | None:
+    def _find_constraints_problem(self, call: Call.Subscribe | Call.UpdateFramework) -> str | None:
         """Return an error message if the call's offer constraints are invalid or for a foreign role, or else None."""
         constraints_by_role = call.offer_constraints.role_constraints if call.offer_constraints else {}
         for role in constraints_by_role:
-            if role not in roles_of(call.framework_info):
+            if role not in get_framework_roles(call.framework_info):
                 return (
                     f"Offer constraints specify `role_constraints` for a role '{role}'"
                     " that is not contained in the set of roles"
                 )
 
         try:
-            compiled(call.offer_constraints, self._state.options.regex_size)
+            compile_constraints(call.offer_constraints, self._state.options.regex_size)
         except ValueError as error:
             return f"Offer constraints are not valid: {error}"
         return None
 
-    def _change(self, framework: Framework, info: FrameworkInfo, call: Call.Subscribe | Call.UpdateFramework) -> None:
+    def _apply_update(
+        self, framework: Framework, info: FrameworkInfo, call: Call.Subscribe | Call.UpdateFramework
+    ) -> None:
         """Store a framework's new info, suppressed roles and offer constraints, and tell the allocator and its
         agents.
         """
         framework.info = info
         framework.suppressed = set(call.suppressed_roles)
         framework.offer_constraints = call.offer_constraints or OfferConstraints()
-        constraints = compiled(call.offer_constraints, self._state.options.regex_size)
+        constraints = compile_constraints(call.offer_constraints, self._state.options.regex_size)
         self._state.allocator.update_framework(
             framework.id, info, suppressed=call.suppressed_roles, constraints=constraints
         )
         for agent in self._state.agents_of(framework):
-            self._state.tell(agent, agent_protocol.UpdateFramework(info))
+            self._state.send_to_agent(agent, agent_protocol.UpdateFramework(info))
 
-    def _greet(self, framework: Framework, stream: str, pid: str | None) -> None:
+    def _confirm_subscription(self, framework: Framework, stream: str, pid: str | None) -> None:
         """Attach a framework to its new stream, send SUBSCRIBED, and start its heartbeats and offers."""
         if framework.failover:
             framework.failover.cancel()
@@ -301,23 +303,23 @@ class Frameworks:
             master_info=self._state.options.info,
         )
         self._state.send(framework, Event(type=Event.Type.SUBSCRIBED, subscribed=subscribed))
-        self._beat(framework)
+        self._send_heartbeat(framework)
 
         # The framework may have missed news about agents that registered again, such as a new host name or zone.
-        if agent_news.are_wanted(framework.info):
+        if agent_news.is_requested_by(framework.info):
             for agent in self._state.agents.values():
                 if agent.reregistered:
-                    self._state.send(framework, agent_news.event(agent.info))
+                    self._state.send(framework, agent_news.make_news_event(agent.info))
         self._offers.allocate_soon()
 
-    def _beat(self, framework: Framework) -> None:
+    def _send_heartbeat(self, framework: Framework) -> None:
         """Send a heartbeat to the scheduler, and schedule the next one."""
         self._state.send(framework, _HEARTBEAT)
         framework.heartbeat = self._state.clock.after(
-            self._state.options.heartbeat_interval, lambda: self._beat(framework)
+            self._state.options.heartbeat_interval, lambda: self._send_heartbeat(framework)
         )
 
-    def _leave_stream(self, framework: Framework) -> None:
+    def _detach_stream(self, framework: Framework) -> None:
         """Forget a framework's stream, without closing it, and cancel its heartbeat and failover timers."""
         framework.stream = None
         for timer in (framework.heartbeat, framework.failover):
@@ -325,25 +327,25 @@ class Frameworks:
                 timer.cancel()
         framework.heartbeat = framework.failover = None
 
-    def _fail(self, stream: str, message: str) -> None:
+    def _close_with_error(self, stream: str, message: str) -> None:
         self._state.emit(ToScheduler(stream, Event(type=Event.Type.ERROR, error=Event.Error(message=message))))
         self._state.emit(CloseScheduler(stream))
 
-    def _take_offers(self, framework: Framework) -> None:
+    def _withdraw_offers(self, framework: Framework) -> None:
         """Withdraw the offers of a framework without telling its scheduler, which is gone."""
         for offer in [*framework.offers.values()]:
             self._offers.give_back(offer)
 
-    def _kill(self, framework: Framework, task: MasterTask) -> None:
+    def _record_task_killed(self, framework: Framework, task: MasterTask) -> None:
         """Record that a task of a removed framework was killed, unless it has ended already, and forget the task."""
         if not task.ended:
-            status = self._removed(framework, task)
+            status = self._make_killed_status(framework, task)
             self._tasks.record(task, status, status)
         self._tasks.forget(task)
 
-    def _removed(self, framework: Framework, task: MasterTask) -> TaskStatus:
+    def _make_killed_status(self, framework: Framework, task: MasterTask) -> TaskStatus:
         """Return the TASK_KILLED status for a task whose framework is being removed."""
-        return self._state.status(
+        return self._state.make_status(
             framework,
             task.id,
             task.agent_id,
@@ -352,7 +354,7 @@ class Frameworks:
             f"Framework {framework.id} removed",
         )
 
-    def _new(self, info: FrameworkInfo) -> Framework:
+    def _create_framework(self, info: FrameworkInfo) -> Framework:
         """Create the record of a framework, including the completed tasks that agents have already reported for it."""
         options = self._state.options
         now = self._state.clock.now()
@@ -362,10 +364,10 @@ class Frameworks:
             max_completed=options.max_completed_tasks_per_framework,
             max_unreachable=options.max_unreachable_tasks_per_framework,
         )
-        framework.remember(self._state.histories.pop(framework.id, ()))
+        framework.add_completed_tasks(self._state.histories.pop(framework.id, ()))
         return framework
 
-    def _complete(self, framework: Framework) -> None:
+    def _add_to_completed(self, framework: Framework) -> None:
         """Add a framework to the history of completed ones, and drop the oldest if there are too many."""
         # Keep only the latest test framework of `mesosctl doctor` and `verify`. They may run every few minutes, and
         # would push the users' frameworks out of the history.

@@ -23,7 +23,7 @@ _TCP_INFO = struct.Struct("=3xB20xI")
 """The fields `tcpi_probes` and `tcpi_unacked` of Linux's `struct tcp_info`."""
 
 
-async def probe(ip: str, port: int, stream: asyncio.BaseTransport | None) -> HostAnswer:
+async def probe_host(ip: str, port: int, stream: asyncio.BaseTransport | None) -> HostAnswer:
     """Return whether and how the host of the agent at `ip` and `port` answers.
 
     `stream` is the agent's connection to this master, if it has one. A new connection is tried only if the stream does
@@ -32,7 +32,7 @@ async def probe(ip: str, port: int, stream: asyncio.BaseTransport | None) -> Hos
     if _is_acknowledged(stream):
         return HostAnswer.ALIVE
 
-    answer = await _connect(ip, port)
+    answer = await _try_connect(ip, port)
     # A firewall may drop new connections, and the host may have acknowledged the stream in the meantime.
     if answer is HostAnswer.SILENT and _is_acknowledged(stream):
         return HostAnswer.ALIVE
@@ -60,7 +60,7 @@ def _is_acknowledged(stream: asyncio.BaseTransport | None) -> bool:
     return not (unanswered_probes or unacknowledged_segments)
 
 
-async def _connect(ip: str, port: int) -> HostAnswer:
+async def _try_connect(ip: str, port: int) -> HostAnswer:
     """Open and close a TCP connection to the agent's port, and return what the attempt shows about its host."""
     try:
         family = socket.AF_INET6 if ip_address(ip).version == 6 else socket.AF_INET

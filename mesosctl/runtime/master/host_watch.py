@@ -84,25 +84,25 @@ class HostWatch:
         self, state: State, lost: Callable[[RegisteredAgent], None], learned: Callable[[RegisteredAgent], None]
     ) -> None:
         self._state = state
-        self._lost = lost
-        self._learned = learned
+        self._on_lost = lost
+        self._on_answers_probes_changed = learned
         self._is_on = state.options.watch_hosts
         self._round = 0
 
-        self._heard: dict[str, int] = {}
+        self._last_heard_round: dict[str, int] = {}
         """For each agent that is not a suspect, the round in which it last answered. The oldest entries come first."""
         self._suspects: dict[str, _Suspect] = {}
 
-        self._untried: dict[str, None] = {}
+        self._untested: dict[str, None] = {}
         """An ordered set of newly registered agents. Each gets one test probe, to learn whether probes reach it."""
-        self._trials: set[str] = set()
+        self._tests_under_way: set[str] = set()
         """The newly registered agents whose test probe is under way."""
 
         self._expected = 0
         """The number of agents in the registry when this master began to lead."""
         self._awaited: list[RegisteredAgent] = []
         """The agents from the registry that become suspects if they stay missing while the others come back."""
-        self._no_witnesses: set[str] = set()
+        self._unusual_returns: set[str] = set()
         """The agents from the registry that came back, but have restarted or cannot be probed.
 
         They suggest that more has happened than a failover of the master.
@@ -116,62 +116,62 @@ class HostWatch:
         self._expected = len(recovered)
         if self._state.options.watch_hosts_after_failover:
             self._awaited = [agent for agent in recovered if agent.answers_probes]
-        self._state.clock.after(ROUND_SECONDS, self._next_round)
+        self._state.clock.after(ROUND_SECONDS, self._run_round)
 
-    def admitted(self, agent: RegisteredAgent, *, has_restarted: bool) -> None:
+    def on_admitted(self, agent: RegisteredAgent, *, has_restarted: bool) -> None:
         """Start watching an agent that has registered. Call this before the agent is removed from `State.recovered`."""
         if not self._is_on:
             return
         if has_restarted and agent.id in self._state.recovered:
-            self._no_witnesses.add(agent.id)
-        self._untried[agent.id] = None
-        self.heard(agent)
+            self._unusual_returns.add(agent.id)
+        self._untested[agent.id] = None
+        self.on_heard(agent)
 
-    def heard(self, agent: RegisteredAgent) -> None:
+    def on_heard(self, agent: RegisteredAgent) -> None:
         """Note that an agent has answered, which clears any suspicion."""
         if self._is_on:
             self._suspects.pop(agent.id, None)
-            self._heard.pop(agent.id, None)
-            self._heard[agent.id] = self._round
+            self._last_heard_round.pop(agent.id, None)
+            self._last_heard_round[agent.id] = self._round
 
-    def disconnected(self, agent: RegisteredAgent) -> None:
+    def on_disconnected(self, agent: RegisteredAgent) -> None:
         """Suspect an agent whose connection has closed.
 
         That also happens when an agent restarts, so silence does not count until the host has refused a probe.
         """
         if self._is_on:
-            self._heard.pop(agent.id, None)
+            self._last_heard_round.pop(agent.id, None)
             self._suspects[agent.id] = _Suspect(agent, answer_is_due=False)
 
     def is_lost(self, agent: RegisteredAgent) -> bool:
         suspect = self._suspects.get(agent.id)
         return suspect is not None and suspect.verdict is _Verdict.LOST
 
-    def probed(self, agent_id: str, answer: HostAnswer) -> None:
+    def on_probed(self, agent_id: str, answer: HostAnswer) -> None:
         """Handle the result of a `ProbeHost` action."""
-        if agent_id in self._trials:
-            self._trials.remove(agent_id)
-            self._note_trial(agent_id, answer)
+        if agent_id in self._tests_under_way:
+            self._tests_under_way.remove(agent_id)
+            self._record_test_probe(agent_id, answer)
         elif (suspect := self._suspects.get(agent_id)) and suspect.last_probed:
-            self._note_probe(suspect, answer)
+            self._record_suspect_probe(suspect, answer)
 
-    def _note_trial(self, agent_id: str, answer: HostAnswer) -> None:
+    def _record_test_probe(self, agent_id: str, answer: HostAnswer) -> None:
         """Remember whether the test probe reached the host of a newly registered agent."""
         agent = self._state.agents.get(agent_id)
         if agent is None or answer is HostAnswer.UNKNOWN:
             return
         if answer is HostAnswer.SILENT and self._state.recovered:
-            self._no_witnesses.add(agent_id)
-        self._learn(agent, answers_probes=answer is not HostAnswer.SILENT)
+            self._unusual_returns.add(agent_id)
+        self._set_answers_probes(agent, answers_probes=answer is not HostAnswer.SILENT)
 
-    def _note_probe(self, suspect: _Suspect, answer: HostAnswer) -> None:
+    def _record_suspect_probe(self, suspect: _Suspect, answer: HostAnswer) -> None:
         """Count an unanswered probe of a suspect, or reset the count after any other result."""
         if answer is HostAnswer.SILENT:
             suspect.silent_probes += 1
             # Without a reason to expect an answer, the cause may be a firewall.
             if not suspect.answer_is_due:
                 suspect.verdict = _Verdict.LEFT_TO_TIMERS
-                self._learn(suspect.agent, answers_probes=False)
+                self._set_answers_probes(suspect.agent, answers_probes=False)
             return
 
         suspect.silent_probes = 0
@@ -182,19 +182,19 @@ class HostWatch:
         if answer is HostAnswer.ALIVE and suspect.agent.id in self._state.recovered:
             suspect.verdict = _Verdict.LEFT_TO_TIMERS
 
-    def _learn(self, agent: RegisteredAgent, *, answers_probes: bool) -> None:
+    def _set_answers_probes(self, agent: RegisteredAgent, *, answers_probes: bool) -> None:
         if agent.answers_probes != answers_probes:
             agent.answers_probes = answers_probes
-            self._learned(agent)
+            self._on_answers_probes_changed(agent)
 
-    def _next_round(self) -> None:
-        self._state.clock.after(ROUND_SECONDS, self._next_round)
+    def _run_round(self) -> None:
+        self._state.clock.after(ROUND_SECONDS, self._run_round)
         self._round += 1
 
         self._drop_departed()
         self._suspect_missing()
-        self._judge()
-        self._probe()
+        self._judge_suspects()
+        self._send_probes()
         self._suspect_quiet()
         self._ping_suspects()
 
@@ -214,7 +214,7 @@ class HostWatch:
                 if agent.id in self._state.recovered:
                     self._suspects[agent.id] = _Suspect(agent, answer_is_due=True)
             self._awaited = []
-        elif self._round >= RETURN_ROUNDS + 2 * self._quiet_rounds():
+        elif self._round >= RETURN_ROUNDS + 2 * self._rounds_between_pings():
             self._awaited = []
 
     def _is_more_than_a_failover(self) -> bool:
@@ -222,9 +222,9 @@ class HostWatch:
 
         The network may be split, or the whole cluster may be starting.
         """
-        return _is_too_many(len(self._state.recovered) + len(self._no_witnesses), self._expected)
+        return _is_too_many(len(self._state.recovered) + len(self._unusual_returns), self._expected)
 
-    def _judge(self) -> None:
+    def _judge_suspects(self) -> None:
         """Report the suspects whose hosts have been silent for long enough as lost, unless too many are silent at
         once.
         """
@@ -238,12 +238,12 @@ class HostWatch:
 
         # Hosts that fall silent at the same moment become suspects in different rounds, because agents are pinged at
         # different times. Wait until all of them have been counted above, so that a network failure is recognized.
-        required_silent_probes = SILENT_PROBES + self._quiet_rounds() - 1
+        required_silent_probes = SILENT_PROBES + self._rounds_between_pings() - 1
         for suspect in undecided:
             if suspect.silent_probes >= required_silent_probes and self._is_credible(suspect):
                 log.warning("The host of agent %s is silent", suspect.agent)
                 suspect.verdict = _Verdict.LOST
-                self._lost(suspect.agent)
+                self._on_lost(suspect.agent)
 
     def _is_credible(self, suspect: _Suspect) -> bool:
         """Check whether a suspect's silence can be believed.
@@ -253,9 +253,9 @@ class HostWatch:
         """
         if suspect.agent.id in self._state.recovered and self._is_more_than_a_failover():
             return False
-        return any(agent_id in self._state.agents for agent_id in self._heard)
+        return any(agent_id in self._state.agents for agent_id in self._last_heard_round)
 
-    def _probe(self) -> None:
+    def _send_probes(self) -> None:
         """Probe the suspects that have waited longest, then use the rest of `PROBES_PER_ROUND` to test new agents."""
         undecided = [suspect for suspect in self._suspects.values() if suspect.verdict is _Verdict.OPEN]
         chosen = sorted(undecided, key=lambda suspect: suspect.last_probed)[:PROBES_PER_ROUND]
@@ -264,11 +264,11 @@ class HostWatch:
             agent = suspect.agent
             self._state.emit(ProbeHost(agent.id, agent.ip, agent.info.port, agent.stream))
 
-        untested = (agent_id for agent_id in self._untried if agent_id not in self._suspects)
+        untested = (agent_id for agent_id in self._untested if agent_id not in self._suspects)
         for agent_id in list(islice(untested, PROBES_PER_ROUND - len(chosen))):
-            del self._untried[agent_id]
+            del self._untested[agent_id]
             if newcomer := self._state.agents.get(agent_id):
-                self._trials.add(agent_id)
+                self._tests_under_way.add(agent_id)
                 self._state.emit(ProbeHost(agent_id, newcomer.ip, newcomer.info.port, stream=None))
 
     def _suspect_quiet(self) -> None:
@@ -276,18 +276,20 @@ class HostWatch:
 
         Such an agent is a suspect only until it answers, which it usually does long before the next round.
         """
-        too_long_ago = self._round - self._quiet_rounds()
-        for agent_id in list(takewhile(lambda key: self._heard[key] <= too_long_ago, self._heard)):
-            del self._heard[agent_id]
+        too_long_ago = self._round - self._rounds_between_pings()
+        for agent_id in list(
+            takewhile(lambda key: self._last_heard_round[key] <= too_long_ago, self._last_heard_round)
+        ):
+            del self._last_heard_round[agent_id]
             if agent := self._state.agents.get(agent_id):
                 self._suspects[agent_id] = _Suspect(agent, answer_is_due=True)
 
     def _ping_suspects(self) -> None:
         for suspect in list(self._suspects.values()):
             if suspect.verdict is _Verdict.OPEN:
-                self._state.tell(suspect.agent, agent_protocol.Ping())
+                self._state.send_to_agent(suspect.agent, agent_protocol.Ping())
 
-    def _quiet_rounds(self) -> int:
+    def _rounds_between_pings(self) -> int:
         """Return the number of rounds without an answer after which an agent is pinged."""
         return min(max(1, math.ceil(self._cluster_size() / PINGS_PER_ROUND)), MOST_QUIET_ROUNDS)
 

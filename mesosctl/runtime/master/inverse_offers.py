@@ -42,7 +42,7 @@ class InverseOffers:
         framework.
         """
         for inverse in [*self._state.inverse_offers.values()]:
-            if not self._holds(inverse):
+            if not self._is_still_valid(inverse):
                 self._rescind(inverse)
 
         new_by_framework: dict[str, list[wire.InverseOffer]] = {}
@@ -53,7 +53,7 @@ class InverseOffers:
             for framework in (self._state.frameworks[framework_id] for framework_id in framework_ids):
                 if self._may_ask(framework, agent):
                     new_by_framework.setdefault(framework.id, []).append(
-                        self._ask(framework, agent, agent.unavailability)
+                        self._create_inverse_offer(framework, agent, agent.unavailability)
                     )
 
         for framework_id, inverses in new_by_framework.items():
@@ -78,16 +78,16 @@ class InverseOffers:
             seconds = (filters or Filters()).refuse_seconds
             self._filters[pair] = monotonic_time + (seconds if seconds >= 0 else Filters().refuse_seconds)
 
-    def statuses(self, agent_id: str) -> list[InverseOfferStatus]:
+    def list_answers(self, agent_id: str) -> list[InverseOfferStatus]:
         """Return the latest answers of frameworks about an agent."""
         return [answer for pair, answer in self._answers.items() if pair[1] == agent_id]
 
     def _tick(self) -> None:
         self.start()
         self.review()
-        self._forget()
+        self._forget_obsolete()
 
-    def _forget(self) -> None:
+    def _forget_obsolete(self) -> None:
         """Drop the answers and filters of frameworks that are gone, and of agents that are gone or need no
         maintenance.
         """
@@ -106,7 +106,9 @@ class InverseOffers:
             return False
         return self._filters.get(pair, 0.0) <= self._state.clock.monotonic()
 
-    def _ask(self, framework: Framework, agent: RegisteredAgent, unavailability: Unavailability) -> wire.InverseOffer:
+    def _create_inverse_offer(
+        self, framework: Framework, agent: RegisteredAgent, unavailability: Unavailability
+    ) -> wire.InverseOffer:
         """Record a new inverse offer as pending, and return the message that the caller must send."""
         message = wire.InverseOffer(
             id=OfferID(self._state.new_offer_id()),
@@ -119,7 +121,7 @@ class InverseOffers:
         self._state.inverse_offers[framework.id, agent.id] = inverse
         return message
 
-    def _holds(self, inverse: PendingInverseOffer) -> bool:
+    def _is_still_valid(self, inverse: PendingInverseOffer) -> bool:
         """Check that an inverse offer has not timed out, and that its maintenance window and scheduler are
         unchanged.
         """

@@ -24,8 +24,8 @@ from aiohttp.typedefs import Handler, Middleware
 from kazoo.exceptions import KazooException
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.addresses import address_text
-from mesosctl.runtime.coordination.detection import endpoint
+from mesosctl.runtime.addresses import format_host_and_port
+from mesosctl.runtime.coordination.detection import format_endpoint
 from mesosctl.runtime.coordination.election import Election
 from mesosctl.runtime.coordination.registry import DeposedError, Storage
 from mesosctl.runtime.http.answers import empty_response
@@ -33,7 +33,7 @@ from mesosctl.runtime.http.routing import route_path
 from mesosctl.runtime.master.core import Master
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.stored_data import UNKNOWN_FORMAT_STATUS, UnknownFormatError
-from mesosctl.runtime.tls_choice import scheme_of
+from mesosctl.runtime.tls_choice import choose_scheme
 
 log = logging.getLogger(__name__)
 
@@ -75,7 +75,7 @@ class Leadership:
 
         This never returns. The process exits if the registry cannot be read or the leadership is lost.
         """
-        await self._elected()
+        await self._wait_until_elected()
 
         try:
             async with asyncio.timeout(self._master.state.options.registry_fetch_timeout):
@@ -94,11 +94,11 @@ class Leadership:
         self._ready.set()
         log.info("This master is now the leader")
         try:
-            await self._hold()
+            await self._watch_leadership()
         finally:
             self._ready.clear()
 
-    async def _hold(self) -> None:
+    async def _watch_leadership(self) -> None:
         """Exit the process as soon as the election shows that this master no longer leads. Never returns."""
         while self._election is not None:
             self.guard()
@@ -131,10 +131,10 @@ class Leadership:
             if self.is_ready or path.removeprefix("/master").startswith(_LOCAL):
                 return await handler(request)
             if path in _REDIRECT:
-                return await self._redirect("", secure=request.secure)
+                return await self._redirect_to_leader("", secure=request.secure)
             if self._leads:
                 raise Refusal(503, "Master has not finished recovery")
-            return await self._redirect(request.path_qs, secure=request.secure)
+            return await self._redirect_to_leader(request.path_qs, secure=request.secure)
 
         return gate
 
@@ -142,7 +142,7 @@ class Leadership:
     def _leads(self) -> bool:
         return self._election is None or self._election.leads
 
-    async def _redirect(self, path: str, *, secure: bool) -> web.Response:
+    async def _redirect_to_leader(self, path: str, *, secure: bool) -> web.Response:
         """Return a redirect to `path` on the leader. Raises Refusal (503) if there is no leader.
 
         `secure` says whether the request arrived by HTTPS.
@@ -151,20 +151,20 @@ class Leadership:
         leader = self._election.leader if self._election else own_info
         if leader is None:
             raise Refusal(503, "No leader elected")
-        if not self._leads and endpoint(leader) == endpoint(own_info):
+        if not self._leads and format_endpoint(leader) == format_endpoint(own_info):
             # The supposed leader is a previous run of this master, whose ZooKeeper session has not expired yet.
             raise Refusal(503, "No leader elected")
 
-        host = leader.hostname or endpoint(leader).rpartition(":")[0].strip("[]")
+        host = leader.hostname or format_endpoint(leader).rpartition(":")[0].strip("[]")
         # Without a scheme in the redirect, the client keeps the one that it used.
         scheme = ""
         if self._is_mixed:
-            ip, _, port = endpoint(leader).rpartition(":")
+            ip, _, port = format_endpoint(leader).rpartition(":")
             with suppress(OSError):
-                scheme = f"{await scheme_of(ip.strip('[]'), int(port), secure=secure)}:"
-        return empty_response(307, {hdrs.LOCATION: f"{scheme}//{address_text(host, leader.port)}{path}"})
+                scheme = f"{await choose_scheme(ip.strip('[]'), int(port), secure=secure)}:"
+        return empty_response(307, {hdrs.LOCATION: f"{scheme}//{format_host_and_port(host, leader.port)}{path}"})
 
-    async def _elected(self) -> None:
+    async def _wait_until_elected(self) -> None:
         election = self._election
         while election is not None and not election.leads:
             await election.changed.wait()
@@ -172,4 +172,4 @@ class Leadership:
             if election.leads:
                 log.info("Elected")
             else:
-                log.info("The leader is %s", endpoint(election.leader) if election.leader else "not known")
+                log.info("The leader is %s", format_endpoint(election.leader) if election.leader else "not known")

@@ -59,17 +59,17 @@ class Maintenance:
         self._remove_agent = remove_agent
         self._machines: dict[tuple[str, str], Machine] = {}
         """The machines in the schedule, by host name and IP address."""
-        self._up: set[tuple[str, str]] = set()
+        self._formerly_scheduled: set[tuple[str, str]] = set()
         """The machines that have left the schedule. Apache Mesos remembers them too, which changes an error message."""
-        state.admitted.append(self._admitted)
+        state.admitted.append(self._set_unavailability)
 
     def recover(self) -> None:
         """Read the schedule from the registry."""
-        machines = self._state.registrar.recovered(MACHINES).values()
+        machines = self._state.registrar.read_recovered(MACHINES).values()
         machines_by_window = sorted(machines, key=lambda machine: machine.window)
-        self._replace({machine_key(machine.info.id): machine for machine in machines_by_window})
+        self._apply_schedule({machine_key(machine.info.id): machine for machine in machines_by_window})
 
-    def schedule(self) -> Schedule:
+    def build_schedule(self) -> Schedule:
         """Return the current schedule, with the machines grouped by maintenance window."""
         windows: dict[int, Window] = {}
         for machine in self._machines.values():
@@ -80,7 +80,7 @@ class Maintenance:
             windows[machine.window] = msgspec.structs.replace(window, machine_ids=machine_ids)
         return Schedule(tuple(windows.values()))
 
-    def status(self) -> ClusterStatus:
+    def build_status(self) -> ClusterStatus:
         """Return the draining machines, with the frameworks' answers to their inverse offers, and the down machines."""
         draining, down = [], []
         for key, machine in self._machines.items():
@@ -88,7 +88,7 @@ class Maintenance:
                 down.append(machine.info.id)
                 continue
             agents = [agent for agent in self._state.agents.values() if agent.machine == key]
-            statuses = tuple(status for agent in agents for status in self._inverse_offers.statuses(agent.id))
+            statuses = tuple(status for agent in agents for status in self._inverse_offers.list_answers(agent.id))
             draining.append(ClusterStatus.DrainingMachine(machine.info.id, statuses))
         return ClusterStatus(tuple(draining), tuple(down))
 
@@ -104,36 +104,36 @@ class Maintenance:
             if window.unavailability.duration and window.unavailability.duration.nanoseconds < 0:
                 raise Refusal(400, "Unavailability 'duration' is negative")
             for machine_id in window.machine_ids:
-                _check(machine_id, new_machines)
+                _check_machine_id(machine_id, new_machines)
                 key = machine_key(machine_id)
                 mode = self._machines[key].info.mode if key in self._machines else _Mode.DRAINING
                 new_machines[key] = Machine(MachineInfo(machine_id, mode, window.unavailability), number)
 
         for key, machine in self._machines.items():
             if machine.info.mode is _Mode.DOWN and key not in new_machines:
-                name = _name(machine.info.id)
+                name = _format_machine_id(machine.info.id)
                 raise Refusal(400, f"Machine '{name}' is deactivated and cannot be removed from the schedule")
 
-        return self._change(new_machines)
+        return self._make_change(new_machines)
 
     def start(self, machine_ids: tuple[MachineID, ...]) -> RegistryChange:
         """Return the change that takes machines down. Raises Refusal (400) unless all of them are draining."""
         new_machines = dict(self._machines)
-        for key, machine in self._named(machine_ids, _Mode.DRAINING, "brought down"):
+        for key, machine in self._find_machines_in_mode(machine_ids, _Mode.DRAINING, "brought down"):
             new_machines[key] = msgspec.structs.replace(
                 machine, info=msgspec.structs.replace(machine.info, mode=_Mode.DOWN)
             )
-        return self._change(new_machines)
+        return self._make_change(new_machines)
 
     def stop(self, machine_ids: tuple[MachineID, ...]) -> RegistryChange:
         """Return the change that brings machines up again and removes them from the schedule.
 
         Raises Refusal (400) unless all of them are down.
         """
-        up = {key for key, _ in self._named(machine_ids, _Mode.DOWN, "brought up")}
-        return self._change({key: machine for key, machine in self._machines.items() if key not in up})
+        up = {key for key, _ in self._find_machines_in_mode(machine_ids, _Mode.DOWN, "brought up")}
+        return self._make_change({key: machine for key, machine in self._machines.items() if key not in up})
 
-    def _named(
+    def _find_machines_in_mode(
         self, machine_ids: tuple[MachineID, ...], mode: MachineInfo.Mode, action: str
     ) -> Iterable[tuple[tuple[str, str], Machine]]:
         """Return the key and the record of each machine with one of these ids.
@@ -145,42 +145,44 @@ class Maintenance:
 
         machines: dict[tuple[str, str], Machine] = {}
         for machine_id in machine_ids:
-            _check(machine_id, machines)
+            _check_machine_id(machine_id, machines)
             key = machine_key(machine_id)
             machine = self._machines.get(key)
-            if machine is None and key not in self._up:
-                raise Refusal(400, f"Machine '{_name(machine_id)}' is not part of a maintenance schedule")
+            if machine is None and key not in self._formerly_scheduled:
+                raise Refusal(400, f"Machine '{_format_machine_id(machine_id)}' is not part of a maintenance schedule")
             if machine is None or machine.info.mode is not mode:
-                raise Refusal(400, f"Machine '{_name(machine_id)}' is not in {mode} mode and cannot be {action}")
+                raise Refusal(
+                    400, f"Machine '{_format_machine_id(machine_id)}' is not in {mode} mode and cannot be {action}"
+                )
             machines[key] = machine
         return machines.items()
 
-    def _change(self, new: dict[tuple[str, str], Machine]) -> RegistryChange:
+    def _make_change(self, new: dict[tuple[str, str], Machine]) -> RegistryChange:
         """Return the change that stores the records which differ in `new`, and then applies the new schedule."""
         old = self._machines
         records = [
             Record(MACHINES, "|".join(key), new.get(key)) for key in {**old, **new} if old.get(key) != new.get(key)
         ]
-        return RegistryChange(tuple(records), lambda: self._replace(new))
+        return RegistryChange(tuple(records), lambda: self._apply_schedule(new))
 
-    def _replace(self, machines: dict[tuple[str, str], Machine]) -> None:
+    def _apply_schedule(self, machines: dict[tuple[str, str], Machine]) -> None:
         """Make `machines` the current schedule, and update the agents.
 
         Agents on machines that are down are removed. Agents whose unavailability has changed are offered anew, so that
         frameworks learn of it.
         """
-        self._up = (self._up | self._machines.keys()) - machines.keys()
+        self._formerly_scheduled = (self._formerly_scheduled | self._machines.keys()) - machines.keys()
         self._machines = machines
         self._state.down = {key for key, machine in machines.items() if machine.info.mode is _Mode.DOWN}
 
         for agent in [*self._state.agents.values()]:
             if agent.machine in self._state.down:
-                self._state.tell(agent, agent_protocol.Refused(_DOWN))
+                self._state.send_to_agent(agent, agent_protocol.Refused(_DOWN))
                 self._remove_agent(agent, _DOWN)
                 continue
 
             old_unavailability = agent.unavailability
-            self._admitted(agent)
+            self._set_unavailability(agent)
             if agent.unavailability != old_unavailability:
                 for offer in [*agent.offers.values()]:
                     self._offers.rescind(offer)
@@ -189,13 +191,13 @@ class Maintenance:
 
         self._inverse_offers.review()
 
-    def _admitted(self, agent: RegisteredAgent) -> None:
+    def _set_unavailability(self, agent: RegisteredAgent) -> None:
         """Copy the unavailability of an agent's machine from the schedule to the agent's record."""
         machine = self._machines.get(agent.machine)
         agent.unavailability = machine.info.unavailability if machine else None
 
 
-def _check(machine_id: MachineID, seen: Iterable[tuple[str, str]]) -> None:
+def _check_machine_id(machine_id: MachineID, seen: Iterable[tuple[str, str]]) -> None:
     """Raise Refusal (400) if a machine id is empty, has an invalid IP address, or is among the `seen` keys."""
     if not machine_id.hostname and not machine_id.ip:
         raise Refusal(400, "Both 'hostname' and 'ip' for a machine are empty")
@@ -205,8 +207,8 @@ def _check(machine_id: MachineID, seen: Iterable[tuple[str, str]]) -> None:
         except ValueError:
             raise Refusal(400, f"Failed to parse the IP '{machine_id.ip}'") from None
     if machine_key(machine_id) in seen:
-        raise Refusal(400, f"Machine '{_name(machine_id)}' appears more than once in the schedule")
+        raise Refusal(400, f"Machine '{_format_machine_id(machine_id)}' appears more than once in the schedule")
 
 
-def _name(machine_id: MachineID) -> str:
+def _format_machine_id(machine_id: MachineID) -> str:
     return msgspec.json.encode(machine_id).decode()

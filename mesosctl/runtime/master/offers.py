@@ -41,10 +41,10 @@ class Offers:
 
     def __init__(self, state: State) -> None:
         self._state = state
-        state.allocator.freed = self.freed
-        self._wanted: set[str] | None = set()
+        state.allocator.freed = self.on_resources_freed
+        self._requested_agents: set[str] | None = set()
         """The agents to allocate at the end of this turn of the event loop, or None for all agents."""
-        self._scheduled: float | None = None
+        self._requested_at: float | None = None
         """When the allocation at the end of this turn was requested, or None if none is pending."""
         self._freed: set[str] = set()
         """Agents with freed resources, to allocate soon."""
@@ -58,14 +58,14 @@ class Offers:
     def allocate_soon(self, agent_id: str | None = None) -> None:
         """Allocate one agent, or all, at the end of this turn of the event loop."""
         if agent_id is None:
-            self._wanted = None
-        elif self._wanted is not None:
-            self._wanted.add(agent_id)
-        if self._scheduled is None:
-            self._scheduled = self._state.clock.monotonic()
-            self._state.clock.after(0, self._allocate_wanted)
+            self._requested_agents = None
+        elif self._requested_agents is not None:
+            self._requested_agents.add(agent_id)
+        if self._requested_at is None:
+            self._requested_at = self._state.clock.monotonic()
+            self._state.clock.after(0, self._allocate_requested)
 
-    def freed(self, agent_id: str) -> None:
+    def on_resources_freed(self, agent_id: str) -> None:
         """Schedule an allocation of an agent on which resources have become free."""
         if not self._freed:
             wait = max(_GATHERING_SECONDS, self._next_freed - self._state.clock.monotonic())
@@ -120,10 +120,10 @@ class Offers:
         self.start()
         self._allocate(None)
 
-    def _allocate_wanted(self) -> None:
-        assert self._scheduled is not None
-        self._state.timings.allocation_latency.add(self._state.clock.monotonic() - self._scheduled)
-        agent_ids, self._wanted, self._scheduled = self._wanted, set(), None
+    def _allocate_requested(self) -> None:
+        assert self._requested_at is not None
+        self._state.timings.allocation_latency.add(self._state.clock.monotonic() - self._requested_at)
+        agent_ids, self._requested_agents, self._requested_at = self._requested_agents, set(), None
         self._allocate(agent_ids)
 
     def _allocate_freed(self) -> None:
@@ -148,8 +148,8 @@ class Offers:
             offer = MasterOffer(
                 self._state.new_offer_id(), framework.id, agent.id, allocation.role, allocation.resources
             )
-            self._keep(offer, framework, agent)
-            message = offer_message(offer, framework, agent)
+            self._record_offer(offer, framework, agent)
+            message = build_offer_message(offer, framework, agent)
             # Mark the offer if the agent's Docker engine is down, so that frameworks place containers elsewhere.
             if self._state.allocator.withheld(agent.id).containers:
                 message = replace(message, attributes=(*message.attributes, docker_down.ATTRIBUTE))
@@ -160,21 +160,21 @@ class Offers:
             self._state.frameworks[framework_id].counters["offers", "sent"] += len(offers)
             self._state.send(self._state.frameworks[framework_id], event)
 
-    def _keep(self, offer: MasterOffer, framework: Framework, agent: RegisteredAgent) -> None:
+    def _record_offer(self, offer: MasterOffer, framework: Framework, agent: RegisteredAgent) -> None:
         """Add an offer to the master's records, and start its timeout if `offer_timeout` is set."""
         self._state.offers[offer.id] = framework.offers[offer.id] = agent.offers[offer.id] = offer
         if self._state.options.offer_timeout is not None:
             offer.timeout = self._state.clock.after(self._state.options.offer_timeout, lambda: self.rescind(offer))
 
 
-def offer_message(offer: MasterOffer, framework: Framework, agent: RegisteredAgent) -> wire.Offer:
+def build_offer_message(offer: MasterOffer, framework: Framework, agent: RegisteredAgent) -> wire.Offer:
     """Return the protocol message for an offer, in a form that the framework understands.
 
     Only a MULTI_ROLE framework is told which role the resources are allocated to. The framework's capabilities also
     determine the format of reservations.
     """
     multi_role = framework.can(Capability.MULTI_ROLE)
-    resources = offer.resources if multi_role else offer.resources.unallocated()
+    resources = offer.resources if multi_role else offer.resources.to_unallocated()
 
     return wire.Offer(
         id=OfferID(offer.id),
@@ -183,7 +183,7 @@ def offer_message(offer: MasterOffer, framework: Framework, agent: RegisteredAge
         hostname=agent.info.hostname,
         url=agent_url(agent),
         domain=agent.info.domain,
-        resources=resources.messages(framework.form),
+        resources=resources.to_messages(framework.form),
         attributes=agent.info.attributes,
         executor_ids=tuple(
             ExecutorID(executor_id) for framework_id, executor_id in agent.executors if framework_id == framework.id

@@ -42,21 +42,23 @@ class Operations:
         self._waiting: dict[tuple[str, str], _Waiting] = {}
         """The unacknowledged operations, by framework id and operation id."""
 
-    def failed(self, framework: Framework, operation: Offer.Operation, agent: RegisteredAgent, problem: str) -> None:
+    def report_failed(
+        self, framework: Framework, operation: Offer.Operation, agent: RegisteredAgent, problem: str
+    ) -> None:
         """Count a failed operation and, if it has an id, send its status once. That needs no acknowledgement."""
-        count(self._state, operation, OperationState.OPERATION_ERROR)
+        count_operation(self._state, operation, OperationState.OPERATION_ERROR)
         if operation.id is not None:
             message = f"{problem}; on agent {agent}"
             self._send(framework, OperationStatus(OperationState.OPERATION_ERROR, operation.id, message))
 
-    def finished(
+    def report_finished(
         self, framework: Framework, operation: Offer.Operation, agent: RegisteredAgent, converted: tuple[Resource, ...]
     ) -> None:
         """Count a finished operation and, if it has an id, send its status until that is acknowledged.
 
         `converted` are the resources that the operation produced.
         """
-        count(self._state, operation, OperationState.OPERATION_FINISHED)
+        count_operation(self._state, operation, OperationState.OPERATION_FINISHED)
         if operation.id is None:
             return
 
@@ -80,7 +82,7 @@ class Operations:
         key = framework.id, operation.id.value
         if previous := self._waiting.pop(key, None):
             previous.timer.cancel()
-        self._tell(key, finished_operation, _FIRST_SECONDS)
+        self._send_until_acknowledged(key, finished_operation, _FIRST_SECONDS)
 
     def acknowledge(self, framework: Framework, call: Call.AcknowledgeOperationStatus) -> None:
         """Stop repeating the status of an operation. Unknown ones are ignored."""
@@ -92,12 +94,12 @@ class Operations:
             waiting.timer.cancel()
             del self._waiting[key]
 
-    def repeat(self, framework_id: str) -> None:
+    def resend_statuses(self, framework_id: str) -> None:
         """Send a framework's unacknowledged statuses again, because its scheduler has just subscribed."""
         for key, waiting in [*self._waiting.items()]:
             if key[0] == framework_id:
                 waiting.timer.cancel()
-                self._tell(key, waiting.operation, _FIRST_SECONDS)
+                self._send_until_acknowledged(key, waiting.operation, _FIRST_SECONDS)
 
     def reconcile(self, framework: Framework, call: Call.ReconcileOperations) -> None:
         """Handle RECONCILE_OPERATIONS: send the status of the listed operations, or of all if the list is empty.
@@ -125,10 +127,10 @@ class Operations:
             )
             self._send(framework, status)
 
-    def all(self) -> tuple[wire.Operation, ...]:
+    def list_unacknowledged(self) -> tuple[wire.Operation, ...]:
         return tuple(waiting.operation for waiting in self._waiting.values())
 
-    def _tell(self, key: tuple[str, str], operation: wire.Operation, seconds: float) -> None:
+    def _send_until_acknowledged(self, key: tuple[str, str], operation: wire.Operation, seconds: float) -> None:
         """Send an operation's status now, and schedule its repetition after `seconds`, which doubles each time.
 
         The operation is forgotten if its framework has been removed.
@@ -138,7 +140,9 @@ class Operations:
             del self._waiting[key]
             return
 
-        timer = self._state.clock.after(seconds, lambda: self._tell(key, operation, min(2 * seconds, _LAST_SECONDS)))
+        timer = self._state.clock.after(
+            seconds, lambda: self._send_until_acknowledged(key, operation, min(2 * seconds, _LAST_SECONDS))
+        )
         self._waiting[key] = _Waiting(operation, timer)
         self._send(framework, operation.latest_status)
 
@@ -147,7 +151,7 @@ class Operations:
         self._state.send(framework, Event(type=Event.Type.UPDATE_OPERATION_STATUS, update_operation_status=event))
 
 
-def count(state: State, operation: Offer.Operation, result: OperationState) -> None:
+def count_operation(state: State, operation: Offer.Operation, result: OperationState) -> None:
     """Count an operation of a framework or an operator for the metrics."""
     kind = operation.type.lower() if operation.type else "unknown"
     state.counters[f"operations/{kind}/{result.lower().removeprefix('operation_')}"] += 1

@@ -15,7 +15,7 @@ import uuid
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.addresses import address_text
+from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.coordination.address import parse_zookeeper, with_logins
 from mesosctl.runtime.coordination.detection import ip_number
 from mesosctl.runtime.coordination.election import Election
@@ -26,19 +26,24 @@ from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.runtime.http.audit import AuditLog
 from mesosctl.runtime.http.browsers import BrowserCheck
 from mesosctl.runtime.http.connections import ConnectionLimits, Connections
-from mesosctl.runtime.http.server import application, serve, without_jsonp
+from mesosctl.runtime.http.server import create_application, serve, without_jsonp
 from mesosctl.runtime.libprocess.dialer import Dialer
 from mesosctl.runtime.master import endpoints, whitelist
-from mesosctl.runtime.master.allocation_flags import allocation_options, rate_limits, roles, weights
+from mesosctl.runtime.master.allocation_flags import (
+    parse_allocation_options,
+    parse_rate_limits,
+    parse_roles,
+    parse_weights,
+)
 from mesosctl.runtime.master.drivers.receiver import Drivers
 from mesosctl.runtime.master.leadership import Leadership
 from mesosctl.runtime.master.options import MasterOptions
-from mesosctl.runtime.master.security import authentication, logins_of
+from mesosctl.runtime.master.security import build_authentication, load_logins
 from mesosctl.runtime.master.server import Server
 from mesosctl.runtime.protocol import basics
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.server_address import ServerAddress
-from mesosctl.runtime.tls import tls
+from mesosctl.runtime.tls import load_server_tls
 from mesosctl.runtime.version import VERSION
 from mesosctl.shared.limits import ServerLimits
 
@@ -62,8 +67,8 @@ async def run(flags: MasterFlags) -> None:
     Raises OSError if the port is not available, and ValueError for an invalid flag.
     """
     gc.set_threshold(COLLECT_AFTER)
-    address, tls_settings = flags.address(), tls(os.environ)
-    master_options = options(flags, address)
+    address, tls_settings = flags.address(), load_server_tls(os.environ)
+    master_options = build_master_options(flags, address)
     election = None
     if flags.zk:
         election = Election(
@@ -72,25 +77,28 @@ async def run(flags: MasterFlags) -> None:
     for warning in tls_settings.warnings if tls_settings else ():
         log.warning("%s", warning)
 
-    server = Server(master_options, storage(flags, election))
+    server = Server(master_options, create_storage(flags, election))
     leadership = Leadership(server.master, election, is_mixed=bool(tls_settings and tls_settings.plain_too))
     server.guard = leadership.guard
-    app = application(
+    app = create_application(
         "/master",
-        [*server.routes(), *endpoints.routes(server, flags.shown(), tls_settings.client if tls_settings else None)],
+        [
+            *server.routes(),
+            *endpoints.build_routes(server, flags.format_values(), tls_settings.client if tls_settings else None),
+        ],
     )
 
-    audit, logins = AuditLog("master"), logins_of(flags)
+    audit, logins = AuditLog("master"), load_logins(flags)
     app.middlewares.append(audit.middleware())
     app.middlewares.append(BrowserCheck((address.hostname,), flags.browser_hosts).middleware())
-    auth = authentication(flags, logins)
+    auth = build_authentication(flags, logins)
     app.middlewares.append(auth.middleware())
     app.middlewares.append(leadership.middleware())
     if flags.jsonp is False:
         app.middlewares.append(without_jsonp)
 
     # Schedulers that use the old libmesos driver speak another protocol on the same port.
-    advertised = address_text(address.ip, address.port) if flags.advertise_ip or flags.advertise_port else None
+    advertised = format_host_and_port(address.ip, address.port) if flags.advertise_ip or flags.advertise_port else None
     drivers = Drivers(
         server,
         lambda: leadership.is_ready,
@@ -101,7 +109,7 @@ async def run(flags: MasterFlags) -> None:
         is_alone=election is None,
     )
 
-    connections = Connections(ConnectionLimits.of(flags), needs_login=bool(auth.required))
+    connections = Connections(ConnectionLimits.from_flags(flags), needs_login=bool(auth.required))
     runner = await serve(app, address.listen_ip, address.listen_port, tls_settings, drivers.receive, None, connections)
     log.info("Master %s is listening on %s:%d", master_options.info.id, address.listen_ip, address.listen_port)
 
@@ -126,7 +134,7 @@ async def run(flags: MasterFlags) -> None:
     await runner.cleanup()
 
 
-def storage(flags: MasterFlags, election: Election | None) -> Storage:
+def create_storage(flags: MasterFlags, election: Election | None) -> Storage:
     """Return the storage for the registry: memory, ZooKeeper, or a file in the work directory of a single master.
 
     Raises ValueError if the flags are invalid or incomplete.
@@ -145,12 +153,12 @@ def storage(flags: MasterFlags, election: Election | None) -> Storage:
     return FileStorage(flags.work_dir)
 
 
-def options(flags: MasterFlags, address: ServerAddress) -> MasterOptions:
+def build_master_options(flags: MasterFlags, address: ServerAddress) -> MasterOptions:
     """Convert the flags to the settings of the master's core. Raises ValueError for an invalid flag."""
     watch_hosts = bool(flags.quick_agent_detection) and not flags.given & _PING_TIMERS
     return MasterOptions(
-        info=replace(master_info(address), domain=flags.domain),
-        allocation=allocation_options(flags),
+        info=replace(create_master_info(address), domain=flags.domain),
+        allocation=parse_allocation_options(flags),
         offer_timeout=flags.offer_timeout,
         agent_ping_timeout=flags.agent_ping_timeout,
         max_agent_ping_timeouts=flags.max_agent_ping_timeouts,
@@ -168,9 +176,9 @@ def options(flags: MasterFlags, address: ServerAddress) -> MasterOptions:
         max_completed_tasks_per_framework=flags.max_completed_tasks_per_framework,
         max_unreachable_tasks_per_framework=flags.max_unreachable_tasks_per_framework,
         root_submissions=flags.root_submissions,
-        roles=roles(flags.roles),
-        weights=weights(flags.weights),
-        rate_limits=rate_limits(flags.rate_limits),
+        roles=parse_roles(flags.roles),
+        weights=parse_weights(flags.weights),
+        rate_limits=parse_rate_limits(flags.rate_limits),
         regex_size=flags.offer_constraints_re2_max_program_size,
         limits=flags.limits or ServerLimits(),
         require_agent_domain=flags.require_agent_domain,
@@ -178,14 +186,14 @@ def options(flags: MasterFlags, address: ServerAddress) -> MasterOptions:
     )
 
 
-def master_info(address: ServerAddress) -> MasterInfo:
+def create_master_info(address: ServerAddress) -> MasterInfo:
     """Create the MasterInfo of this master, with a new id. Its `ip` is in network byte order, as clients expect."""
     kinds = MasterInfo.Capability.Type
     return MasterInfo(
         id=str(uuid.uuid4()),
         ip=ip_number(address.ip),
         port=address.port,
-        pid=f"master@{address_text(address.ip, address.port)}",
+        pid=f"master@{format_host_and_port(address.ip, address.port)}",
         hostname=address.hostname,
         version=VERSION,
         address=basics.Address(hostname=address.hostname, ip=address.ip, port=address.port),

@@ -16,7 +16,7 @@ from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.quota import QuotaConfig, QuotaInfo, QuotaRequest, QuotaStatus
 from mesosctl.runtime.protocol.resources import Resource, Value
 from mesosctl.runtime.resources import Quantities, Resources, ResourcesError, check_role
-from mesosctl.runtime.resources.amounts import scalar_text, thousandths
+from mesosctl.runtime.resources.amounts import format_scalar, to_thousandths
 from mesosctl.runtime.resources.roles import is_below
 
 QUOTAS = RecordKind("quotas", QuotaConfig)
@@ -54,19 +54,19 @@ class Quotas:
                 raise Refusal(400, f"Invalid QuotaConfig: '{config.role}' is not on the roles whitelist")
             if "/" in config.role:
                 raise Refusal(400, f"Updating quota on nested role '{config.role}' is not supported yet")
-            if problem := problem_of_config(config):
+            if problem := find_config_problem(config):
                 raise Refusal(400, f"Invalid QuotaConfig: {problem}")
 
-        new_quotas = self._with(configs)
+        new_quotas = self._merge_configs(configs)
         if not force:
             hint = "(use 'force' flag to bypass this check)"
-            if problem := self._overcommitted(new_quotas):
+            if problem := self._find_overcommitment(new_quotas):
                 raise Refusal(400, f"Invalid QuotaConfig: total quota guarantees {problem} {hint}")
             for config in configs:
-                if problem := self._exceeded(config):
+                if problem := self._find_exceeded_limits(config):
                     raise Refusal(400, f"Invalid QuotaConfig: {problem} {hint}")
 
-        return self._change(configs, rescind=True)
+        return self._make_change(configs, rescind=True)
 
     def set(self, request: QuotaRequest) -> RegistryChange:
         """Return the change for SET_QUOTA, the older call, in which the guarantee is also the limit.
@@ -76,10 +76,10 @@ class Quotas:
         """
         prefix = "Failed to validate set quota request:"
         try:
-            Resources.of(request.guarantee)
+            Resources.from_messages(request.guarantee)
         except ResourcesError as error:
             raise Refusal(400, f"{prefix} QuotaInfo with invalid resource: {error}") from None
-        if problem := _problem_of_request(request):
+        if problem := _find_request_problem(request):
             raise Refusal(400, f"{prefix} {problem}")
 
         role = request.role or ""
@@ -92,12 +92,12 @@ class Quotas:
 
         amounts = {resource.name: resource.scalar for resource in request.guarantee if resource.scalar}
         config = QuotaConfig(role=role, guarantees=amounts, limits=amounts)
-        new_quotas = self._with([config])
-        if not request.force and (problem := self._overcommitted(new_quotas)):
+        new_quotas = self._merge_configs([config])
+        if not request.force and (problem := self._find_overcommitment(new_quotas)):
             hint = "(use 'force' to bypass this check)"
             raise Refusal(409, f"Quota guarantees overcommit the cluster {hint}: Total quota guarantees {problem}")
 
-        return self._change((config,), rescind=True)
+        return self._make_change((config,), rescind=True)
 
     def remove(self, role: str, path: str | None = None) -> RegistryChange:
         """Return the change that removes a role's quota. Raises Refusal (400) if the role is unknown or has none.
@@ -110,13 +110,13 @@ class Quotas:
         if role not in self._state.quotas:
             raise Refusal(400, f"Failed to remove quota{where}: Role '{role}' has no quota set")
         config = QuotaConfig(role=role)
-        return self._change((config,), rescind=False)
+        return self._make_change((config,), rescind=False)
 
     def recover(self) -> None:
         """Read the quota from the registry. `Master.recover` then passes it to the allocator."""
-        self._state.quotas = self._state.registrar.recovered(QUOTAS)
+        self._state.quotas = self._state.registrar.read_recovered(QUOTAS)
 
-    def _with(self, configs: Iterable[QuotaConfig]) -> dict[str, QuotaConfig]:
+    def _merge_configs(self, configs: Iterable[QuotaConfig]) -> dict[str, QuotaConfig]:
         """Return the quota of all roles as it would be after applying `configs`."""
         new_quotas = dict(self._state.quotas)
         for config in configs:
@@ -125,7 +125,7 @@ class Quotas:
                 new_quotas[config.role] = config
         return new_quotas
 
-    def _change(self, configs: tuple[QuotaConfig, ...], *, rescind: bool) -> RegistryChange:
+    def _make_change(self, configs: tuple[QuotaConfig, ...], *, rescind: bool) -> RegistryChange:
         """Return the change that stores `configs` and passes them to the allocator.
 
         With `rescind`, all outstanding offers are taken back, so that their resources are allocated under the new
@@ -133,7 +133,7 @@ class Quotas:
         """
 
         def take_effect() -> None:
-            self._state.quotas = self._with(configs)
+            self._state.quotas = self._merge_configs(configs)
             for config in configs:
                 self._state.allocator.update_quota(config)
             if rescind:
@@ -143,34 +143,34 @@ class Quotas:
         records = (Record(QUOTAS, quota.role, quota if quota.guarantees or quota.limits else None) for quota in configs)
         return RegistryChange(tuple(records), take_effect)
 
-    def _overcommitted(self, quotas: Mapping[str, QuotaConfig]) -> str | None:
+    def _find_overcommitment(self, quotas: Mapping[str, QuotaConfig]) -> str | None:
         """Return an error message if the guarantees exceed the non-revocable resources of all agents, or else None."""
         guaranteed, capacity = Quantities(), Quantities()
         for config in quotas.values():
-            guaranteed.add(Quantities.of_scalars(config.guarantees))
+            guaranteed.add(Quantities.from_scalars(config.guarantees))
         for agent in self._state.agents.values():
             capacity.add((agent.total - agent.total.revocable()).quantities())
         if capacity.contains(guaranteed):
             return None
-        return f"'{_text(guaranteed)}' exceed cluster capacity '{_text(capacity)}'"
+        return f"'{_format_quantities(guaranteed)}' exceed cluster capacity '{_format_quantities(capacity)}'"
 
-    def _exceeded(self, config: QuotaConfig) -> str | None:
+    def _find_exceeded_limits(self, config: QuotaConfig) -> str | None:
         """Return an error message if the role already uses more than its new limits, or else None."""
         consumed = self._state.allocator.consumed_quota(config.role)
         # The allocator counts offered resources as consumed, but the role is not using them yet.
         for offer in self._state.offers.values():
             if offer.role == config.role or is_below(offer.role, config.role):
-                consumed.take(offer.resources.unreserved().quantities())
+                consumed.take(offer.resources.select_unreserved().quantities())
 
-        if all(consumed.get(name, 0) <= thousandths(limit.value) for name, limit in config.limits.items()):
+        if all(consumed.get(name, 0) <= to_thousandths(limit.value) for name, limit in config.limits.items()):
             return None
         return (
-            f"Role '{config.role}' is already consuming '{_text(consumed)}';"
-            f" this is more than the requested limits '{_scalars_text(config.limits)}'"
+            f"Role '{config.role}' is already consuming '{_format_quantities(consumed)}';"
+            f" this is more than the requested limits '{_format_scalars(config.limits)}'"
         )
 
 
-def problem_of_config(config: QuotaConfig) -> str | None:
+def find_config_problem(config: QuotaConfig) -> str | None:
     """Return an error message if a config has an invalid role or amount, or a guarantee above its limit, or else
     None.
     """
@@ -181,23 +181,23 @@ def problem_of_config(config: QuotaConfig) -> str | None:
 
     for field, scalars in (("guarantees", config.guarantees), ("limits", config.limits)):
         for name, scalar in scalars.items():
-            if problem := _too_large(name, scalar.value):
+            if problem := _find_size_problem(name, scalar.value):
                 return f"Invalid 'QuotaConfig.{field}': {problem}"
     for word, scalars in (("guarantee", config.guarantees), ("limit", config.limits)):
         for name, scalar in scalars.items():
-            if problem := _problem_of_value(scalar.value):
+            if problem := _find_value_problem(scalar.value):
                 return f"Invalid {word} configuration {{'{name}': {scalar.value:.15g}}}: {problem}"
 
     for name, scalar in config.guarantees.items():
-        if name in config.limits and thousandths(scalar.value) > thousandths(config.limits[name].value):
+        if name in config.limits and to_thousandths(scalar.value) > to_thousandths(config.limits[name].value):
             return (
-                f"'QuotaConfig.guarantees' {_scalars_text(config.guarantees)} is not contained within the"
-                f" 'QuotaConfig.limits' {_scalars_text(config.limits)}"
+                f"'QuotaConfig.guarantees' {_format_scalars(config.guarantees)} is not contained within the"
+                f" 'QuotaConfig.limits' {_format_scalars(config.limits)}"
             )
     return None
 
 
-def _too_large(name: str, value: float) -> str | None:
+def _find_size_problem(name: str, value: float) -> str | None:
     """Return an error message if the amount of a resource is larger than Mesos supports, or else None."""
     bound, words = (_EXABYTE, "1 exabyte") if name in ("mem", "disk") else (_TRILLION, "1 trillion")
     if not value > bound:
@@ -205,13 +205,13 @@ def _too_large(name: str, value: float) -> str | None:
     return f"{{'{name}': {value:.15g}}} is invalid: values greater than {words} ({bound}) are not supported"
 
 
-def _problem_of_value(value: float) -> str | None:
+def _find_value_problem(value: float) -> str | None:
     if value != value or value in (float("inf"), float("-inf")):
         return "Infinite or NaN values are not supported"
     return "Negative values not supported" if value < 0 else None
 
 
-def _problem_of_request(request: QuotaRequest) -> str | None:
+def _find_request_problem(request: QuotaRequest) -> str | None:
     """Return an error message if a SET_QUOTA request is invalid, or else None.
 
     The request needs a valid role and a guarantee of plain scalar resources, each of which appears once.
@@ -227,7 +227,7 @@ def _problem_of_request(request: QuotaRequest) -> str | None:
         return "QuotaInfo with empty 'guarantee'"
     names: set[str] = set()
     for resource in request.guarantee:
-        if Resources.of([resource]).reserved():
+        if Resources.from_messages([resource]).select_reserved():
             return "QuotaInfo must not contain any ReservationInfo"
         if resource.disk is not None:
             return "QuotaInfo must not contain DiskInfo"
@@ -245,9 +245,9 @@ def _as_resources(scalars: _Scalars) -> tuple[Resource, ...]:
     return tuple(Resource(name=name, type=Value.Type.SCALAR, scalar=scalar) for name, scalar in scalars.items())
 
 
-def _text(quantities: Quantities) -> str:
-    return "; ".join(f"{name}:{scalar_text(amount)}" for name, amount in sorted(quantities.items())) or "{}"
+def _format_quantities(quantities: Quantities) -> str:
+    return "; ".join(f"{name}:{format_scalar(amount)}" for name, amount in sorted(quantities.items())) or "{}"
 
 
-def _scalars_text(scalars: _Scalars) -> str:
+def _format_scalars(scalars: _Scalars) -> str:
     return "{ " + ", ".join(f"{name}: {scalar.value:.15g}" for name, scalar in sorted(scalars.items())) + " }"

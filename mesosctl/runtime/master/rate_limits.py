@@ -55,8 +55,8 @@ class Throttle:
 
     def __init__(self, limits: RateLimits, clock: Clock) -> None:
         self._clock = clock
-        self._queues = {limit.principal: _queue(limit.qps, limit.capacity) for limit in limits.limits}
-        self._others = _queue(limits.aggregate_default_qps, limits.aggregate_default_capacity)
+        self._queues = {limit.principal: _make_queue(limit.qps, limit.capacity) for limit in limits.limits}
+        self._others = _make_queue(limits.aggregate_default_qps, limits.aggregate_default_capacity)
 
     def delay(self, principal: str | None) -> float:
         """Reserve the next turn for a call, and return how many seconds the call must wait for it.
@@ -75,6 +75,6 @@ class Throttle:
         return turn - now
 
 
-def _queue(qps: float | None, capacity: int | None) -> _Queue | None:
+def _make_queue(qps: float | None, capacity: int | None) -> _Queue | None:
     """Return the queue for `qps` calls per second, or None if the rate is not limited."""
     return _Queue(1 / qps, capacity) if qps else None

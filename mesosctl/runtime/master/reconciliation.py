@@ -38,9 +38,9 @@ class MasterReconciliation:
         A long list is spread over several turns of the event loop.
         """
         if call.tasks:
-            each_in_turn(self._state.clock, partial(self._answer_asked, framework), call.tasks)
+            each_in_turn(self._state.clock, partial(self._answer_listed_task, framework), call.tasks)
         else:
-            each_in_turn(self._state.clock, partial(self._answer_living, framework), [*framework.tasks])
+            each_in_turn(self._state.clock, partial(self._answer_unless_ended, framework), [*framework.tasks])
 
     def kill(self, framework: Framework, call: Call.Kill) -> None:
         """Tell a task's agent to kill it. For an unknown task, answer as for RECONCILE.
@@ -50,24 +50,26 @@ class MasterReconciliation:
         agent_id = call.agent_id.value if call.agent_id else None
         task = framework.tasks.get(call.task_id.value)
         if task is None:
-            self._answer(framework, call.task_id.value, agent_id)
+            self._send_task_status(framework, call.task_id.value, agent_id)
         elif agent_id in (None, task.agent_id):
             agent = self._state.agents[task.agent_id]
             agent.killed.add((framework.id, task.id))
-            self._state.tell(agent, agent_protocol.KillTask(framework.framework_id, call.task_id, call.kill_policy))
+            self._state.send_to_agent(
+                agent, agent_protocol.KillTask(framework.framework_id, call.task_id, call.kill_policy)
+            )
 
-    def _answer_asked(self, framework: Framework, listed: Call.Reconcile.Task) -> None:
-        self._answer(framework, listed.task_id.value, listed.agent_id.value if listed.agent_id else None)
+    def _answer_listed_task(self, framework: Framework, listed: Call.Reconcile.Task) -> None:
+        self._send_task_status(framework, listed.task_id.value, listed.agent_id.value if listed.agent_id else None)
 
-    def _answer_living(self, framework: Framework, task_id: str) -> None:
+    def _answer_unless_ended(self, framework: Framework, task_id: str) -> None:
         task = framework.tasks.get(task_id)
         if task and not task.ended:
-            self._state.update(framework, self._latest(framework, task))
+            self._state.send_status_update(framework, self._make_latest_status(framework, task))
 
-    def _answer(self, framework: Framework, task_id: str, agent_id: str | None) -> None:
+    def _send_task_status(self, framework: Framework, task_id: str, agent_id: str | None) -> None:
         """Send the framework what the master knows about a task, by the rules in the module's docstring."""
         if task := framework.tasks.get(task_id):
-            self._state.update(framework, self._latest(framework, task))
+            self._state.send_status_update(framework, self._make_latest_status(framework, task))
             return
 
         since: TimeInfo | None = None
@@ -86,12 +88,12 @@ class MasterReconciliation:
         else:
             state, message = TaskState.TASK_UNKNOWN, "Task is unknown"
 
-        status = self._state.status(framework, task_id, agent_id, state, _REASON, f"Reconciliation: {message}")
-        self._state.update(framework, msgspec.structs.replace(status, unreachable_time=since))
+        status = self._state.make_status(framework, task_id, agent_id, state, _REASON, f"Reconciliation: {message}")
+        self._state.send_status_update(framework, msgspec.structs.replace(status, unreachable_time=since))
 
-    def _latest(self, framework: Framework, task: MasterTask) -> TaskStatus:
+    def _make_latest_status(self, framework: Framework, task: MasterTask) -> TaskStatus:
         """Return a status that repeats the state which the framework was last told for the task."""
-        status = self._state.status(
+        status = self._state.make_status(
             framework, task.id, task.agent_id, task.told_state, _REASON, "Reconciliation: Latest task state"
         )
         return msgspec.structs.replace(

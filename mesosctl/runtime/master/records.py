@@ -14,7 +14,7 @@ from functools import lru_cache
 import msgspec
 from msgspec import Struct
 
-from mesosctl.runtime.addresses import address_text
+from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.agent_protocol import TERMINAL
 from mesosctl.runtime.clock import Timer
 from mesosctl.runtime.protocol import offers
@@ -38,12 +38,12 @@ def resources_of(resources: tuple[Resource, ...]) -> Resources:
     The result is cached, because many tasks have the same resources.
     """
     try:
-        return _remembered(resources)
+        return _convert_cached(resources)
     except TypeError:  # a volume with secrets, which cannot be hashed
-        return Resources.of(resources)
+        return Resources.from_messages(resources)
 
 
-_remembered = lru_cache(maxsize=4096)(Resources.of)
+_convert_cached = lru_cache(maxsize=4096)(Resources.from_messages)
 
 
 class MasterTask(Struct, eq=False, gc=False):
@@ -200,14 +200,16 @@ class Framework:
         self.tasks.pop(task.id, None)
         self.completed.append(task)
 
-    def remember(self, tasks: Iterable[MasterTask]) -> None:
+    def add_completed_tasks(self, tasks: Iterable[MasterTask]) -> None:
         """Add tasks that ended before this master began to lead to the history, which keeps only the newest tasks."""
         known_keys = {(task.agent_id, task.id) for task in self.completed}
         new_tasks = [task for task in tasks if task.id not in self.tasks and (task.agent_id, task.id) not in known_keys]
         if new_tasks:
-            self.completed = deque(sorted([*self.completed, *new_tasks], key=_last_told), maxlen=self.max_completed)
+            self.completed = deque(
+                sorted([*self.completed, *new_tasks], key=_last_status_time), maxlen=self.max_completed
+            )
 
-    def lose_sight_of(self, task: MasterTask) -> None:
+    def mark_task_unreachable(self, task: MasterTask) -> None:
         """Move a task to the unreachable ones. If there are too many of those, drop the oldest."""
         self.tasks.pop(task.id, None)
         self.unreachable[task.id] = task
@@ -215,7 +217,7 @@ class Framework:
             del self.unreachable[next(iter(self.unreachable))]
 
 
-def _last_told(task: MasterTask) -> float:
+def _last_status_time(task: MasterTask) -> float:
     return (task.told.timestamp or 0.0) if task.told else 0.0
 
 
@@ -281,7 +283,7 @@ class RegisteredAgent:
 
     @property
     def pid(self) -> str:
-        return pid(self.ip, self.info.port)
+        return format_agent_pid(self.ip, self.info.port)
 
     @property
     def active(self) -> bool:
@@ -301,7 +303,7 @@ class RegisteredAgent:
         """Describe the agent like Mesos does in messages."""
         return f"{self.id} at {self.pid} ({self.info.hostname})"
 
-    def come_back(self, agent: RegisteredAgent) -> None:
+    def update_from_registration(self, agent: RegisteredAgent) -> None:
         """Copy the data of a newer registration of this agent. `AgentReconciler` handles the tasks."""
         self.info, self.ip, self.version, self.total = agent.info, agent.ip, agent.version, agent.total
         self.reregistered, self.checkpointed = agent.reregistered, agent.checkpointed
@@ -329,9 +331,9 @@ class RegisteredAgent:
         framework.used = framework.used - resources
 
 
-def pid(ip: str, port: int) -> str:
+def format_agent_pid(ip: str, port: int) -> str:
     """Return the address of an agent's process in the form that Apache Mesos calls a PID."""
-    return f"slave(1)@{address_text(ip, port)}"
+    return f"slave(1)@{format_host_and_port(ip, port)}"
 
 
 @dataclass(frozen=True)

@@ -75,7 +75,7 @@ class Registrar:
             self._recovered.setdefault(kind, {})[name] = value
             self._sizes[key] = len(value)
 
-    def recovered(self, kind: RecordKind[T]) -> dict[str, T]:
+    def read_recovered(self, kind: RecordKind[T]) -> dict[str, T]:
         """Return the records of one kind that earlier masters stored, by name.
 
         A record that cannot be decoded is skipped and listed in `unreadable`. It stays in the registry until a record
@@ -122,7 +122,7 @@ class Registrar:
 
         if done:
             self._waiting_done.append(done)
-        self._write()
+        self._write_next_batch()
 
     @property
     def queued(self) -> int:
@@ -134,20 +134,20 @@ class Registrar:
         """The size of all records, including those that are being written."""
         return sum(self._sizes.values())
 
-    def persisted(self) -> None:
+    def on_persisted(self) -> None:
         """Call the callbacks of the batch that has just become durable, and then write the next batch.
 
         The callbacks are spread over several turns of the event loop if necessary, because one batch may admit all
         agents of a cluster with their tasks.
         """
         assert self._written_done is not None
-        each_in_turn(self._clock, lambda done: done(), [*self._written_done, self._go_on])
+        each_in_turn(self._clock, lambda done: done(), [*self._written_done, self._finish_batch])
 
-    def _go_on(self) -> None:
+    def _finish_batch(self) -> None:
         self._written_done = None
-        self._write()
+        self._write_next_batch()
 
-    def _write(self) -> None:
+    def _write_next_batch(self) -> None:
         """Emit the waiting changes as one batch, unless another batch is still being written."""
         if self._written_done is None and self._waiting:
             changes, self._waiting = self._waiting, {}

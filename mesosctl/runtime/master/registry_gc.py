@@ -29,12 +29,12 @@ class RegistryGc:
         self.start()
 
         unreachable = {name: agent.since.nanoseconds / 1e9 for name, agent in self._state.unreachable.items()}
-        for agent_id in self._too_old(unreachable):
+        for agent_id in self._select_agents_to_delete(unreachable):
             self._agents.forget(agent_id)
-        for agent_id in self._too_old(self._state.gone):
+        for agent_id in self._select_agents_to_delete(self._state.gone):
             self._draining.forget(agent_id)
 
-    def _too_old(self, since: Mapping[str, float]) -> list[str]:
+    def _select_agents_to_delete(self, since: Mapping[str, float]) -> list[str]:
         """Return the ids of the agents that exceed the limit on their number or age.
 
         `since` says when each agent became unreachable or gone, in seconds since the epoch.

@@ -13,14 +13,14 @@ from msgspec.structs import replace
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.master.offers import Offers
-from mesosctl.runtime.master.operations import count
+from mesosctl.runtime.master.operations import count_operation
 from mesosctl.runtime.master.records import NOTHING, RegisteredAgent
 from mesosctl.runtime.master.state import State
-from mesosctl.runtime.master.validation.operations import problem_of_operation
+from mesosctl.runtime.master.validation.operations import validate_operation
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.offers import Filters, Offer, OperationState
-from mesosctl.runtime.resources import Conversion, Form, Resources, ResourcesError, apply, conversions
-from mesosctl.runtime.resources.withheld import disks_of_volumes
+from mesosctl.runtime.resources import Conversion, Form, Resources, ResourcesError, apply_conversions, list_conversions
+from mesosctl.runtime.resources.withheld import find_mount_disks_with_volumes
 
 _Type = Offer.Operation.Type
 _WITHOUT_AGENT = frozenset({_Type.UNRESERVE, _Type.DESTROY})
@@ -41,49 +41,51 @@ class Reservations:
         agent = self._state.agents.get(agent_id)
         if agent is None:
             raise Refusal(400, "No agent found with specified ID")
-        if problem := problem_of_operation(operation, None, agent):
+        if problem := validate_operation(operation, None, agent):
             where = "" if operation.type in _WITHOUT_AGENT else f" on agent {agent}"
             raise Refusal(400, f"Invalid {operation.type} operation{where}: {problem}")
         try:
-            resource_conversions = conversions(operation)
+            resource_conversions = list_conversions(operation)
         except ResourcesError as error:
             raise Refusal(400, str(error)) from None
 
-        self._free(agent, sum((conversion.consumed for conversion in resource_conversions), NOTHING))
+        self._rescind_offers_containing(
+            agent, sum((conversion.consumed for conversion in resource_conversions), NOTHING)
+        )
         try:
             self._state.allocator.update_available(agent.id, resource_conversions)
         except ResourcesError as error:
             raise Refusal(409, str(error)) from None
 
-        convert(self._state, agent, resource_conversions)
-        count(self._state, operation, OperationState.OPERATION_FINISHED)
+        convert_agent_resources(self._state, agent, resource_conversions)
+        count_operation(self._state, operation, OperationState.OPERATION_FINISHED)
         self._offers.allocate_soon(agent.id)
 
-    def _free(self, agent: RegisteredAgent, needed: Resources) -> None:
+    def _rescind_offers_containing(self, agent: RegisteredAgent, needed: Resources) -> None:
         """Rescind the agent's offers that contain some of the `needed` resources.
 
         The default filter keeps the allocator from offering them to the same framework again at once.
         """
         for offer in [*agent.offers.values()]:
-            still_needed = needed - offer.resources.unallocated()
+            still_needed = needed - offer.resources.to_unallocated()
             if still_needed != needed:
                 needed = still_needed
                 self._offers.rescind(offer, filters=Filters())
 
 
-def convert(state: State, agent: RegisteredAgent, resource_conversions: Iterable[Conversion]) -> None:
+def convert_agent_resources(state: State, agent: RegisteredAgent, resource_conversions: Iterable[Conversion]) -> None:
     """Apply conversions to an agent's total resources, and tell the agent to store its new reservations and volumes.
 
     Raises ResourcesError, and changes nothing, if the agent does not have the resources to convert.
     """
     old_total = agent.total
-    agent.total = apply(old_total, (conversion.unallocated() for conversion in resource_conversions))
+    agent.total = apply_conversions(old_total, (conversion.to_unallocated() for conversion in resource_conversions))
 
-    if emptied_disks := disks_of_volumes(old_total) - disks_of_volumes(agent.total):
+    if emptied_disks := find_mount_disks_with_volumes(old_total) - find_mount_disks_with_volumes(agent.total):
         # These disks may still hold the data of their destroyed volumes. Do not offer them until the agent's next
         # answer to a ping says whether they do.
         withheld = state.allocator.withheld(agent.id)
         state.allocator.withhold(agent.id, replace(withheld, disks=withheld.disks | emptied_disks))
 
-    agent.checkpointed = agent.total.checkpointed().messages(Form.REFINED)
-    state.tell(agent, agent_protocol.Checkpoint(agent.checkpointed))
+    agent.checkpointed = agent.total.select_checkpointed().to_messages(Form.REFINED)
+    state.send_to_agent(agent, agent_protocol.Checkpoint(agent.checkpointed))

@@ -11,14 +11,14 @@ from mesosctl.runtime.http.credentials import read_credentials
 from mesosctl.runtime.http.logins import Logins
 
 
-def logins_of(flags: MasterFlags) -> Logins:
+def load_logins(flags: MasterFlags) -> Logins:
     """Return the accounts from the files that `--logins` and `--credentials` name. Raises ValueError if one is
     invalid.
     """
     return Logins(flags.logins, read_credentials(flags.credentials) if flags.credentials else None)
 
 
-def authentication(flags: MasterFlags, logins: Logins) -> Authentication:
+def build_authentication(flags: MasterFlags, logins: Logins) -> Authentication:
     """Return an `Authentication` that requires credentials for the kinds of access that the flags protect.
 
     The kinds are reading, writing, the scheduler API and the registration of agents. Raises ValueError for flags with

@@ -28,7 +28,7 @@ from mesosctl.runtime.coordination.registry import Changes, DeposedError, Memory
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.audit import describe, log_now
 from mesosctl.runtime.http.authentication import permit_of, principal_of
-from mesosctl.runtime.http.long_messages import prepare
+from mesosctl.runtime.http.long_messages import prepare_codec
 from mesosctl.runtime.http.request_bodies import read_body, read_message
 from mesosctl.runtime.http.stream import EventStream, RecordStream
 from mesosctl.runtime.master.actions import (
@@ -42,12 +42,12 @@ from mesosctl.runtime.master.actions import (
     ToScheduler,
 )
 from mesosctl.runtime.master.core import Master, check_call
-from mesosctl.runtime.master.host_probe import probe
+from mesosctl.runtime.master.host_probe import probe_host
 from mesosctl.runtime.master.leadership import abort
 from mesosctl.runtime.master.options import MasterOptions
 from mesosctl.runtime.master.validation.call_limits import check_limits
-from mesosctl.runtime.master.validation.calls import check_principal, with_principal
-from mesosctl.runtime.master.validation.permissions import static_roles
+from mesosctl.runtime.master.validation.calls import check_principal, fill_in_principal
+from mesosctl.runtime.master.validation.permissions import collect_reserved_roles
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.errors import DecodeError, RecordError, Refusal
@@ -96,21 +96,24 @@ class Server:
         )
 
     def routes(self) -> list[web.RouteDef]:
-        return [web.post("/api/v1/scheduler", self.scheduler), web.post(agent_protocol.PATH, self.agent)]
+        return [
+            web.post("/api/v1/scheduler", self.handle_scheduler_request),
+            web.post(agent_protocol.PATH, self.handle_agent_connection),
+        ]
 
-    async def scheduler(self, request: web.Request) -> web.StreamResponse:
+    async def handle_scheduler_request(self, request: web.Request) -> web.StreamResponse:
         """Handle a request to `/api/v1/scheduler`, and log why a call without a stream id, usually SUBSCRIBE, is
         refused.
         """
         try:
-            return await self._scheduler(request)
+            return await self._handle_scheduler_call(request)
         except (Refusal, DecodeError) as problem:
             if STREAM_ID not in request.headers:
                 text = problem.text if isinstance(problem, Refusal) else problem
                 log.warning("Refusing a framework at %s: %s", request.remote, text)
             raise
 
-    async def _scheduler(self, request: web.Request) -> web.StreamResponse:
+    async def _handle_scheduler_call(self, request: web.Request) -> web.StreamResponse:
         """Read, check and rate-limit a scheduler's call, and pass it to the core.
 
         SUBSCRIBE is answered with a stream of events, and this function returns when that stream ends. Any other call
@@ -130,15 +133,15 @@ class Server:
 
         caller = principal_of(request)
         principal = caller.name if caller else None
-        call = with_principal(call, principal)
+        call = fill_in_principal(call, principal)
         if delay := self.master.delay(call):
             await asyncio.sleep(delay)
 
         stream_id = request.headers.get(STREAM_ID)
         if call.type is not Call.Type.SUBSCRIBE:
-            framework = self.master.framework_for(call, stream_id)
+            framework = self.master.find_framework_for_call(call, stream_id)
             check_principal(framework.info, principal)
-            status = self.master.call(framework, call)
+            status = self.master.handle_call(framework, call)
             # Yield once, so that the messages to agents that the call caused are sent before the response.
             await asyncio.sleep(0)
             return empty_response(status)
@@ -146,7 +149,7 @@ class Server:
         response_type = response_media(request.headers.get(hdrs.ACCEPT))
         if stream_id is not None:
             raise Refusal(400, f"Subscribe calls should not include the '{STREAM_ID}' header")
-        await prepare(Event, response_type)
+        await prepare_codec(Event, response_type)
 
         stream_id, stream = str(uuid.uuid4()), EventStream(response_type)
         self.schedulers[stream_id] = stream
@@ -156,15 +159,15 @@ class Server:
             return await stream.records.run(request, {hdrs.CONTENT_TYPE: response_type, STREAM_ID: stream_id})
         finally:
             del self.schedulers[stream_id]
-            self.master.scheduler_disconnected(stream_id)
+            self.master.on_scheduler_disconnected(stream_id)
 
-    async def agent(self, request: web.Request) -> web.StreamResponse:
+    async def handle_agent_connection(self, request: web.Request) -> web.StreamResponse:
         """Serve an agent's connection until it ends.
 
         The request's body is a stream of the agent's messages, the first of which must be its registration. The
         response is the stream of the master's messages to the agent.
         """
-        messages = self._messages(request)
+        messages = self._read_agent_messages(request)
         try:
             register = await anext(messages, None)
         except agent_protocol.IncompatibleError as error:
@@ -190,7 +193,7 @@ class Server:
         finally:
             listener.cancel()
             del self._agents[stream_id], self.delegation_keys[stream_id]
-            self.master.agent_disconnected(stream_id)
+            self.master.on_agent_disconnected(stream_id)
 
     def _authorize_agent(self, permit: Permit, agent: AgentInfo, peer: str | None) -> None:
         """Raise Refusal (403) unless the request's credentials allow this agent to register.
@@ -199,19 +202,19 @@ class Server:
         `peer` is the address from which the agent connects.
         """
         permit.require("register_agents")
-        permit.require("reserve_resources", static_roles(agent.resources))
+        permit.require("reserve_resources", collect_reserved_roles(agent.resources))
         if permit.login and permit.login.host:
             # Check the name on record for this agent id too. Otherwise a host could take over another agent's tasks by
             # sending that agent's id.
-            known_agent = self.master.known_agent(agent.id.value) if agent.id else None
+            known_agent = self.master.find_known_agent(agent.id.value) if agent.id else None
             if known_agent and peer == known_agent.ip and not ip_address(known_agent.ip).is_loopback:
                 # This is the same machine, which may have been renamed.
                 known_agent = None
             for hostname in (agent.hostname, *([known_agent.info.hostname] if known_agent else [])):
                 if hostname.lower() != permit.login.host.lower():
-                    raise permit.refusal(f"register as '{hostname}', only as '{permit.login.host}'")
+                    raise permit.make_refusal(f"register as '{hostname}', only as '{permit.login.host}'")
 
-    async def _messages(self, request: web.Request) -> AsyncGenerator[agent_protocol.FromAgent, None]:
+    async def _read_agent_messages(self, request: web.Request) -> AsyncGenerator[agent_protocol.FromAgent, None]:
         """Yield the messages in the body of an agent's request as they arrive.
 
         Raises IncompatibleError if the first message shows an incompatible agent, RecordError or msgspec.MsgspecError
@@ -222,7 +225,7 @@ class Server:
         async for chunk in request.content.iter_any():
             for record in records.feed(chunk):
                 if is_first:
-                    agent_protocol.check_agent(record)
+                    agent_protocol.check_agent_protocol_version(record)
                     is_first = False
                 yield self._from_agent.decode(record)
 
@@ -233,7 +236,7 @@ class Server:
         try:
             async for message in messages:
                 self.guard()
-                self.master.agent_message(stream_id, message)
+                self.master.handle_agent_message(stream_id, message)
         except Refusal as refusal:
             log.warning("Closing the connection of an agent: %s", refusal.text)
         except (RecordError, msgspec.MsgspecError, OSError, web.RequestPayloadError) as error:
@@ -275,8 +278,8 @@ class Server:
     async def _probe(self, host: ProbeHost) -> None:
         """Test whether an agent's host is running, and report the result to the core."""
         stream = self._agents.get(host.stream or "")
-        answer = await probe(host.ip, host.port, stream.transport if stream else None)
-        self.master.host_probed(host.agent_id, answer)
+        answer = await probe_host(host.ip, host.port, stream.transport if stream else None)
+        self.master.on_host_probed(host.agent_id, answer)
 
     async def _persist(self, changes: Changes) -> None:
         """Write a batch of changes to the registry and report that to the core. Exit if the write fails or times
@@ -291,4 +294,4 @@ class Server:
             abort(f"Cannot write the registry: {error!r}")
 
         self.guard()
-        self.master.persisted()
+        self.master.on_persisted()

@@ -54,7 +54,7 @@ class State:
         self.clock = clock
         self.allocator = allocator
         self.emit = emit
-        self.changed: Callable[[Change], None] = _pass_over
+        self.changed: Callable[[Change], None] = _ignore_change
         """Called with each change that operators may subscribe to."""
         self.registrar = Registrar(emit, clock)
 
@@ -110,20 +110,20 @@ class State:
     def new_framework_id(self) -> str:
         """Return an unused framework id. Schedulers may choose ids of the same form, so taken ones are skipped."""
         while True:
-            framework_id = f"{self.options.info.id}-{self._count('framework'):04d}"
+            framework_id = f"{self.options.info.id}-{self._take_next_number('framework'):04d}"
             if framework_id not in self.frameworks and framework_id not in self.completed:
                 return framework_id
 
     def new_agent_id(self) -> str:
         """Return an unused agent id. Agents may bring their own ids, so known ones are skipped."""
         while True:
-            agent_id = f"{self.options.info.id}-S{self._count('agent')}"
+            agent_id = f"{self.options.info.id}-S{self._take_next_number('agent')}"
             collections = (self.agents, self.recovered, self.unreachable, self.gone)
             if not any(agent_id in agent_ids for agent_ids in collections):
                 return agent_id
 
     def new_offer_id(self) -> str:
-        return f"{self.options.info.id}-O{self._count('offer')}"
+        return f"{self.options.info.id}-O{self._take_next_number('offer')}"
 
     def send(self, framework: Framework, event: Event) -> None:
         """Send an event to the framework's scheduler, or drop it if the scheduler is disconnected."""
@@ -131,7 +131,7 @@ class State:
             framework.counters["events", event.type] += 1
             self.emit(ToScheduler(framework.stream, event))
 
-    def tell(self, agent: RegisteredAgent, message: agent_protocol.ToAgent) -> None:
+    def send_to_agent(self, agent: RegisteredAgent, message: agent_protocol.ToAgent) -> None:
         """Send a message to the agent, or drop it if the agent is disconnected."""
         if agent.stream is not None:
             self.emit(ToAgent(agent.stream, message))
@@ -147,10 +147,10 @@ class State:
             del self.agents_by_stream[agent.stream]
             agent.stream = None
 
-    def update(self, framework: Framework, status: TaskStatus) -> None:
+    def send_status_update(self, framework: Framework, status: TaskStatus) -> None:
         self.send(framework, Event(type=Event.Type.UPDATE, update=Event.Update(status=status)))
 
-    def status(
+    def make_status(
         self,
         framework: Framework,
         task_id: str,
@@ -184,13 +184,13 @@ class State:
         ids = {task.agent_id for task in framework.tasks.values()} | {agent_id for agent_id, _ in framework.executors}
         return [self.agents[agent_id] for agent_id in sorted(ids) if agent_id in self.agents]
 
-    def _count(self, kind: str) -> int:
+    def _take_next_number(self, kind: str) -> int:
         number = self._next[kind]
         self._next[kind] = number + 1
         return number
 
 
-def _pass_over(change: Change) -> None:
+def _ignore_change(change: Change) -> None:
     """Ignore a change, because no operator is subscribed."""
 
 
@@ -199,7 +199,7 @@ def machine_key(machine_id: MachineID) -> tuple[str, str]:
     return (machine_id.hostname or "").lower(), machine_id.ip or ""
 
 
-_NEW_STATES = frozenset(
+_PARTITION_AWARE_STATES = frozenset(
     {
         TaskState.TASK_DROPPED,
         TaskState.TASK_UNREACHABLE,
@@ -213,6 +213,6 @@ _NEW_STATES = frozenset(
 
 def state_for(framework: Framework, state: TaskState) -> TaskState:
     """Return `state` if the framework understands it, and TASK_LOST otherwise."""
-    if state in _NEW_STATES and not framework.can(Capability.PARTITION_AWARE):
+    if state in _PARTITION_AWARE_STATES and not framework.can(Capability.PARTITION_AWARE):
         return TaskState.TASK_LOST
     return state

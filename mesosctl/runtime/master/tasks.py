@@ -40,7 +40,7 @@ class MasterTasks:
         agent.executors[framework.id, executor.id] = executor
         agent.hold(framework, executor.resources)
 
-    def _end(self, task: MasterTask, *, recover: bool) -> None:
+    def _free_resources(self, task: MasterTask, *, recover: bool) -> None:
         """Stop counting a task's resources as used and, with `recover`, return them to the allocator."""
         framework, agent = self._state.frameworks[task.framework_id], self._state.agents[task.agent_id]
         agent.release(framework, task.resources)
@@ -67,7 +67,7 @@ class MasterTasks:
 
     # Messages of agents.
 
-    def updated(self, agent: RegisteredAgent, message: agent_protocol.StatusUpdate) -> None:
+    def on_status_update(self, agent: RegisteredAgent, message: agent_protocol.StatusUpdate) -> None:
         """Forward an agent's status update to the scheduler, and record the task's new state."""
         framework = self._state.frameworks.get(message.framework_id.value)
         self._count("status_update", is_valid=framework is not None)
@@ -77,14 +77,16 @@ class MasterTasks:
         uuid = message.status.uuid
         # The agent repeated the update before the acknowledgement reached it, so only acknowledge it again.
         if uuid is not None and uuid in agent.acknowledged:
-            self._pass_on(framework, agent, message.status.task_id, uuid)
+            self._forward_acknowledgement(framework, agent, message.status.task_id, uuid)
             return
 
-        status = _told(message.status, framework, agent)
-        self._state.update(framework, status)
+        status = _adjust_for_draining(message.status, framework, agent)
+        self._state.send_status_update(framework, status)
         task = agent.tasks.get((framework.id, status.task_id.value))
         if task is not None:
-            self.record(task, status, _told(message.latest, framework, agent) if message.latest else status)
+            self.record(
+                task, status, _adjust_for_draining(message.latest, framework, agent) if message.latest else status
+            )
 
     def record(self, task: MasterTask, status: TaskStatus, latest: TaskStatus, *, recover: bool = True) -> None:
         """Record a task's status, and free its resources if it has just ended or become unreachable.
@@ -103,13 +105,13 @@ class MasterTasks:
         task.statuses = (*earlier_statuses, msgspec.structs.replace(status, data=None))
 
         if was_running and (task.ended or task.state is TaskState.TASK_UNREACHABLE):
-            self._end(task, recover=recover)
+            self._free_resources(task, recover=recover)
         if was_running and task.ended:
             self.count_end(self._state.frameworks[task.framework_id], latest)
         if task.state is not previous_state:
             self._state.changed(TaskUpdated(task, status))
 
-    def executor_exited(self, agent: RegisteredAgent, message: agent_protocol.ExecutorExited) -> None:
+    def on_executor_exited(self, agent: RegisteredAgent, message: agent_protocol.ExecutorExited) -> None:
         """Forget an executor that has exited, and send its scheduler a FAILURE event with the exit status."""
         executor = agent.executors.get((message.framework_id.value, message.executor_id.value))
         self._state.counters["messages_exited_executor"] += 1
@@ -120,7 +122,7 @@ class MasterTasks:
         failure = Event.Failure(agent_id=AgentID(agent.id), executor_id=ExecutorID(executor.id), status=message.status)
         self._state.send(self._state.frameworks[executor.framework_id], Event(type=Event.Type.FAILURE, failure=failure))
 
-    def executor_message(self, agent: RegisteredAgent, message: agent_protocol.ExecutorMessage) -> None:
+    def forward_executor_message(self, agent: RegisteredAgent, message: agent_protocol.ExecutorMessage) -> None:
         """Forward an executor's message to its scheduler."""
         # Only the master may send news about agents under this executor id. Otherwise an agent could announce a host
         # name that its credentials do not allow.
@@ -146,9 +148,11 @@ class MasterTasks:
             agent = unreachable.agent
         if agent is not None:
             agent.note_acknowledged(call.uuid)
-            self._pass_on(framework, agent, call.task_id, call.uuid)
+            self._forward_acknowledgement(framework, agent, call.task_id, call.uuid)
 
-    def _pass_on(self, framework: Framework, agent: RegisteredAgent, task_id: TaskID, uuid: bytes) -> None:
+    def _forward_acknowledgement(
+        self, framework: Framework, agent: RegisteredAgent, task_id: TaskID, uuid: bytes
+    ) -> None:
         """Send an acknowledgement to the agent. If it is for the task's final status, move the task to the completed
         ones.
         """
@@ -157,20 +161,20 @@ class MasterTasks:
             acknowledges_end = task.told.state in TERMINAL and task.told.uuid == uuid
             if acknowledges_end:
                 self.forget(task)
-        self._state.tell(agent, agent_protocol.Acknowledge(framework.framework_id, task_id, uuid))
+        self._state.send_to_agent(agent, agent_protocol.Acknowledge(framework.framework_id, task_id, uuid))
 
-    def message(self, framework: Framework, call: Call.Message) -> None:
+    def forward_scheduler_message(self, framework: Framework, call: Call.Message) -> None:
         """Forward a scheduler's message to the agent that runs the executor."""
         agent = self._state.agents.get(call.agent_id.value)
         self._count("framework_to_executor_message", is_valid=agent is not None)
         if agent is not None:
-            self._state.tell(
+            self._state.send_to_agent(
                 agent, agent_protocol.SchedulerMessage(framework.framework_id, call.executor_id, call.data)
             )
 
     def shutdown_executor(self, framework: Framework, call: Call.Shutdown) -> None:
         if agent := self._state.agents.get(call.agent_id.value):
-            self._state.tell(agent, agent_protocol.ShutdownExecutor(framework.framework_id, call.executor_id))
+            self._state.send_to_agent(agent, agent_protocol.ShutdownExecutor(framework.framework_id, call.executor_id))
 
     def _count(self, what: str, *, is_valid: bool) -> None:
         self._state.counters[f"{'valid' if is_valid else 'invalid'}_{what}s"] += 1
@@ -186,7 +190,7 @@ class MasterTasks:
             self._state.counters[f"{state}/{cause}"] += 1
 
 
-def _told(status: TaskStatus, framework: Framework, agent: RegisteredAgent) -> TaskStatus:
+def _adjust_for_draining(status: TaskStatus, framework: Framework, agent: RegisteredAgent) -> TaskStatus:
     """Return the status to send to the scheduler, which differs from the agent's if the agent is being drained.
 
     A kill then gets the reason REASON_AGENT_DRAINING. If the agent will be marked gone, TASK_KILLED also becomes

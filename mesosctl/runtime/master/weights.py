@@ -18,7 +18,7 @@ from mesosctl.runtime.resources import ResourcesError, check_role
 
 WEIGHTS = RecordKind("weights", WeightInfo)
 """The weight records in the registry, keyed by role."""
-_BEFORE = "Failed to validate update weights request JSON"
+_ERROR_PREFIX = "Failed to validate update weights request JSON"
 
 
 class Weights:
@@ -41,12 +41,12 @@ class Weights:
             try:
                 check_role(role)
             except ResourcesError as error:
-                raise Refusal(400, f"{_BEFORE}: Invalid role '{role}': {error}") from None
+                raise Refusal(400, f"{_ERROR_PREFIX}: Invalid role '{role}': {error}") from None
             if not self._state.options.admits_role(role):
-                raise Refusal(400, f"{_BEFORE}: Unknown role '{role}'")
+                raise Refusal(400, f"{_ERROR_PREFIX}: Unknown role '{role}'")
             if not 0 < info.weight < math.inf:
                 problem = f"Invalid weight '{info.weight:g}': Weights must be positive"
-                raise Refusal(400, f"{_BEFORE} for role '{role}': {problem}")
+                raise Refusal(400, f"{_ERROR_PREFIX} for role '{role}': {problem}")
             new_weights[role] = info.weight
 
         def take_effect() -> None:
@@ -64,7 +64,7 @@ class Weights:
 
         `Master.recover` then passes them to the allocator.
         """
-        recovered = self._state.registrar.recovered(WEIGHTS)
+        recovered = self._state.registrar.read_recovered(WEIGHTS)
         self._state.weights = {role: info.weight for role, info in recovered.items()}
         if not recovered:
             self._state.weights = dict(self._state.options.weights)

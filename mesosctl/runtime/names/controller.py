@@ -41,7 +41,7 @@ log = logging.getLogger(__name__)
 
 _FAILURES = (UnboundError, HaproxyError, OSError, msgspec.MsgspecError)
 _FILE_SECONDS, _CHECK_SECONDS = 0.25, 2.0
-_TASKS_SECONDS = 6.0
+_TASK_CHECK_SECONDS = 6.0
 _replace = msgspec.structs.replace
 _FileIdentity = tuple[int, int]
 """A file's inode and the time of its last change. Together they reveal that it was modified or replaced."""
@@ -65,7 +65,7 @@ class NamesController:
         self._network = NetworkWatch(settings, settings_file.with_name("network"))
         self._dns = resolv_conf.read_host(settings)
 
-        self._of_apps: dict[str, tuple[NamedApp, records.Records]] = {}
+        self._records_by_app: dict[str, tuple[NamedApp, records.Records]] = {}
         self._records_basis: tuple[dict[str, str], NamesSettings, list[str]] | None = None
         """The host addresses, settings and unresolved hosts from which the cached records of the apps were built."""
 
@@ -88,17 +88,22 @@ class NamesController:
         loops: list[asyncio.Task[object]] = []
         try:
             # Tasks use the host's own DNS servers until the resolver is up.
-            self._publish()
-            _retire_leftovers(self._settings.run_dir)
-            await self._unbound.serve(self._records())
-            await self._forwarder.serve(self._rules())
+            self._publish_resolv_conf()
+            _stop_leftover_programs(self._settings.run_dir)
+            await self._unbound.serve(self._build_records())
+            await self._forwarder.serve(self._build_forwarding_rules())
             self._is_serving = True
-            self._publish()
-            _tell_systemd(b"READY=1")
+            self._publish_resolv_conf()
+            _notify_systemd(b"READY=1")
             self._changed.set()
 
             following = (self._feed.follow(), self._feed.look_up_hosts(), self._keep_updated())
-            watching = (self._watch(), self._check(), self._check_tasks(), self._registration.run())
+            watching = (
+                self._watch_files_and_programs(),
+                self._monitor_health(),
+                self._monitor_tasks(),
+                self._registration.run(),
+            )
             loops += map(asyncio.create_task, (stopping.wait(), *following, *watching))
             for loop_task in (await asyncio.wait(loops, return_when=asyncio.FIRST_COMPLETED))[0]:
                 loop_task.result()
@@ -111,7 +116,7 @@ class NamesController:
                 loop_task.cancel()
             self._is_serving = False
             with contextlib.suppress(OSError):
-                self._publish()
+                self._publish_resolv_conf()
                 Path(self._settings.run_dir, STATUS_FILE).unlink(missing_ok=True)
                 await self._feed.save()
             self._unbound.stop()
@@ -130,44 +135,46 @@ class NamesController:
 
         HAProxy is updated first, so that a VIP accepts connections by the time its name resolves.
         """
-        dns_records, vips = self._records(), list(self._vips())
-        failure = await _failure_of(self._balancer.serve(vips))
+        dns_records, vips = self._build_records(), list(self._build_vip_routes())
+        failure = await _run_and_get_error(self._balancer.serve(vips))
         if self._balancer.has_vips:
-            dns_records |= records.of_probe(probe_address(self._settings))
-        self._troubles[NamesTrouble.UPDATE] = await _failure_of(self._unbound.serve(dns_records)) or failure
-        self._report()
+            dns_records |= records.build_probe_records(probe_address(self._settings))
+        self._troubles[NamesTrouble.UPDATE] = await _run_and_get_error(self._unbound.serve(dns_records)) or failure
+        self._write_status()
 
-    def _rules(self) -> ForwardingRules:
+    def _build_forwarding_rules(self) -> ForwardingRules:
         clients = self._dns.servers_by_client(self._settings.address)
         return ForwardingRules(
             zones=records.ZONES, authority=unbound.ADDRESS, port=self._settings.port, clients=clients
         )
 
-    def _records(self) -> records.Records:
+    def _build_records(self) -> records.Records:
         """Return all DNS records of the cluster. As a side effect, assign addresses to new VIPs.
 
         An app's records are cached, and built again only if the app, the host addresses or the settings have changed.
         """
         feed, known, settings = self._feed, self._feed.known, self._settings
         if (basis := (known.hosts, settings, feed.unresolved)) != self._records_basis:
-            self._records_basis, self._of_apps = basis, {}
+            self._records_basis, self._records_by_app = basis, {}
             feed.forget_hosts()
 
-        cached = self._of_apps
-        self._of_apps = {
-            id: cached[id] if id in cached and cached[id][0] is app else (app, records.of_app(app, feed.address_of))
+        cached = self._records_by_app
+        self._records_by_app = {
+            id: cached[id]
+            if id in cached and cached[id][0] is app
+            else (app, records.build_app_records(app, feed.address_of))
             for id, app in known.apps.items()
         }
 
         vip_names = {vip.name for app in known.apps.values() for vip in app.vips}
         known.vips = assign_addresses(vip_names, known.vips, settings.vip_network)
 
-        all_records = records.of_vips(known.vips)
-        for _, app_records in self._of_apps.values():
+        all_records = records.build_vip_records(known.vips)
+        for _, app_records in self._records_by_app.values():
             all_records |= app_records
-        return all_records | records.of_cluster(settings, known.master, known.marathon, feed.address_of)
+        return all_records | records.build_cluster_records(settings, known.master, known.marathon, feed.address_of)
 
-    def _vips(self) -> Iterator[tuple[str, IngressRoute]]:
+    def _build_vip_routes(self) -> Iterator[tuple[str, IngressRoute]]:
         """Yield the address and the HAProxy route for each port of each VIP.
 
         Apps that share a VIP's name and port are merged into one route. Tasks on unresolved hosts are left out.
@@ -187,16 +194,16 @@ class NamesController:
             )
             yield known.vips[name], route
 
-    def _publish(self) -> None:
+    def _publish_resolv_conf(self) -> None:
         """Write the tasks' resolv.conf files, and update the mounts of running tasks if necessary."""
         settings = self._settings
         reachable = self._network.containers_reach_resolver
         resolv_conf.publish(settings, self._dns, serving=self._is_serving, reachable=reachable)
-        if (mounted := (self._is_serving, _identity(settings.resolv_conf))) != self._mounted:
+        if (mounted := (self._is_serving, _get_file_identity(settings.resolv_conf))) != self._mounted:
             namespaces.mount_resolv_conf(settings.run_dir, serving=self._is_serving)
             self._mounted = mounted
 
-    async def _watch(self) -> None:
+    async def _watch_files_and_programs(self) -> None:
         """Reload the settings and the host's DNS files when they change. Raises ChildProcessError if a program
         exits.
         """
@@ -209,17 +216,17 @@ class NamesController:
                     raise ChildProcessError(f"{name} has exited")
 
             files = (str(self._settings_file), self._settings.resolv_conf, *resolv_conf.UPLINK_FILES)
-            if (identities := list(map(_identity, files))) != previous_identities:
+            if (identities := list(map(_get_file_identity, files))) != previous_identities:
                 previous_identities = identities
-                await self._read_files()
+                await self._reload_files()
             await asyncio.sleep(_FILE_SECONDS)
 
-    async def _read_files(self) -> None:
+    async def _reload_files(self) -> None:
         """Read the host's DNS configuration and the settings again, and apply them. An error goes into the status."""
         try:
             self._dns = resolv_conf.read_host(self._settings)
-            await self._forwarder.serve(self._rules())
-            self._publish()
+            await self._forwarder.serve(self._build_forwarding_rules())
+            self._publish_resolv_conf()
             settings = msgspec.json.decode(self._settings_file.read_bytes(), type=NamesSettings)
         except _FAILURES as error:
             self._troubles[NamesTrouble.FILES] = str(error)
@@ -230,45 +237,45 @@ class NamesController:
             self._settings = settings
             self._changed.set()
 
-    async def _check(self) -> None:
+    async def _monitor_health(self) -> None:
         """Periodically probe the network, save the known names, retry failed updates, and write the status file.
 
         Tasks that the resolver does not answer are switched to the host's DNS servers, because their resolv.conf has no
         fallback.
         """
         while True:
-            await self._network.look(self._dns.bridge_networks, has_vips=self._balancer.has_vips)
+            await self._network.check_and_repair(self._dns.bridge_networks, has_vips=self._balancer.has_vips)
             self._is_serving = self._network.resolver_answers
             # Reload even if no file has changed, because Docker's networks may have.
-            await self._read_files()
-            await self._save()
+            await self._reload_files()
+            await self._save_known_names()
             if self._troubles[NamesTrouble.UPDATE] or self._feed.unresolved:
                 self._changed.set()
-            self._report()
+            self._write_status()
             await asyncio.sleep(_CHECK_SECONDS)
 
-    async def _check_tasks(self) -> None:
+    async def _monitor_tasks(self) -> None:
         """Periodically find the tasks that HAProxy cannot reach.
 
         A task is reported only after two checks in a row. If it has simply exited, Marathon will have noticed by then.
         """
         before: set[Upstream] = set()
         while True:
-            await asyncio.sleep(_TASKS_SECONDS)
-            now = await self._balancer.unreachable_tasks()
+            await asyncio.sleep(_TASK_CHECK_SECONDS)
+            now = await self._balancer.find_unreachable_tasks()
             self._unreachable_tasks, before = now & before, now
 
-    async def _save(self) -> None:
+    async def _save_known_names(self) -> None:
         try:
             await self._feed.save()
             self._troubles[NamesTrouble.DISK] = ""
         except OSError as error:
             self._troubles[NamesTrouble.DISK] = f"cannot write to {self._settings.work_dir}: {error.strerror}"
 
-    def _findings(self) -> Iterator[NamesFinding]:
+    def _list_findings(self) -> Iterator[NamesFinding]:
         """Yield the current problems of the service as a whole, the most serious first."""
-        yield from self._network.findings()
-        if _identity(self._settings.resolv_conf) is None:
+        yield from self._network.list_findings()
+        if _get_file_identity(self._settings.resolv_conf) is None:
             yield NamesFinding(NamesTrouble.RESOLV_CONF, f"there is no {self._settings.resolv_conf}")
         yield from self._registration.findings()
         yield from (NamesFinding(code, message) for code, message in self._troubles.items() if message)
@@ -283,7 +290,7 @@ class NamesController:
             message = f"VIPs cannot reach the task {first.task} at {first.host}:{first.port}"
             yield NamesFinding(NamesTrouble.TASKS, f"{message}, and {len(others)} more" if others else message)
 
-    def _problems(self) -> Iterator[str]:
+    def _list_app_problems(self) -> Iterator[str]:
         """Yield a message for each problem that affects only one app's names."""
         known, is_up_to_date = self._feed.known, not self._changed.is_set()
         for id, app in known.apps.items():
@@ -292,8 +299,8 @@ class NamesController:
                 if is_up_to_date and vip.name not in known.vips:
                     yield f"{id}: {vip.name}.{VIP_DOMAIN} is not served: names.network is full"
 
-    def _report(self) -> None:
-        known, findings = self._feed.known, list(self._findings())
+    def _write_status(self) -> None:
+        known, findings = self._feed.known, list(self._list_findings())
         most_serious = findings[0] if findings else NamesFinding("", "")
         report = {
             "apps": sum(bool(app.tasks) for app in known.apps.values()),
@@ -301,12 +308,12 @@ class NamesController:
             "trouble": most_serious.message,
             "trouble_code": most_serious.code,
             "findings": [finding._asdict() for finding in findings],
-            "problems": sorted(self._problems()),
+            "problems": sorted(self._list_app_problems()),
         }
         self._status_writer.write(self._settings.run_dir, STATUS_FILE, report)
 
 
-async def _failure_of(step: Awaitable[None]) -> str:
+async def _run_and_get_error(step: Awaitable[None]) -> str:
     """Await `step`. If it fails, log the error and return its message; otherwise return ""."""
     try:
         await step
@@ -316,7 +323,7 @@ async def _failure_of(step: Awaitable[None]) -> str:
     return ""
 
 
-def _identity(path: str | Path) -> _FileIdentity | None:
+def _get_file_identity(path: str | Path) -> _FileIdentity | None:
     try:
         status = os.stat(path)
     except OSError:
@@ -324,7 +331,7 @@ def _identity(path: str | Path) -> _FileIdentity | None:
     return status.st_ino, status.st_ctime_ns
 
 
-def _retire_leftovers(run_dir: str) -> None:
+def _stop_leftover_programs(run_dir: str) -> None:
     """Stop the programs that a killed controller left behind: kill its unbound, and make its HAProxy stop listening."""
     signals = {f"{run_dir}/{CONFIGURATION}": signal.SIGKILL, f"{run_dir}/haproxy.cfg": signal.SIGUSR1}
     for process in Path("/proc").glob("[0-9]*"):
@@ -335,7 +342,7 @@ def _retire_leftovers(run_dir: str) -> None:
                     os.kill(int(process.name), signals[path])
 
 
-def _tell_systemd(state: bytes) -> None:
+def _notify_systemd(state: bytes) -> None:
     if path := os.environ.get("MESOS_NOTIFY_SOCKET"):
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection:
             connection.sendto(state, path.replace("@", "\0", 1) if path[0] == "@" else path)

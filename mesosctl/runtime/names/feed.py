@@ -19,7 +19,7 @@ import aiohttp
 import msgspec
 
 from mesosctl.runtime.atomic_files import write_atomically
-from mesosctl.runtime.balancing.backends import usable
+from mesosctl.runtime.balancing.backends import select_upstreams
 from mesosctl.runtime.balancing.follower import MarathonFollower
 from mesosctl.runtime.balancing.host_addresses import look_up_host
 from mesosctl.runtime.balancing.state_files import read_stored
@@ -29,7 +29,7 @@ from mesosctl.shared.marathon_model.names import NamedApp, NamesAnswer, Relative
 
 _RETRY_SECONDS = 0.5
 _LOOKUP_SECONDS = 60.0
-_BLANK = "Marathon has no state at all, so the last names are kept; deploying any app replaces them"
+_NO_STATE_MESSAGE = "Marathon has no state at all, so the last names are kept; deploying any app replaces them"
 _replace = msgspec.structs.replace
 
 
@@ -48,7 +48,7 @@ class KnownNames(msgspec.Struct):
 
 
 @functools.lru_cache(maxsize=2**14)
-def _as_address(host: str) -> str:
+def _normalize_ip(host: str) -> str:
     """Return `host` in canonical form if it is an IP address, and "" otherwise."""
     try:
         return str(ipaddress.ip_address(host.partition("%")[0]))
@@ -67,27 +67,27 @@ class NameFeed(MarathonFollower):
         self._saved = b""
         self._writer = ThreadPoolExecutor(1)
         """A single thread, so that the last write at shutdown cannot overtake one that is still running."""
-        self._asked: set[str] = set()
+        self._needed_hosts: set[str] = set()
         self._has_new_host = asyncio.Event()
         self.known = read_stored(self._file, KnownNames, "names") or KnownNames()
 
     def address_of(self, host: str) -> str:
         """Return the IP address of a host, or "" if it is not known yet. A new name is queued for `look_up_hosts`."""
-        if address := _as_address(host):
+        if address := _normalize_ip(host):
             return address
-        if host not in self._asked:
-            self._asked.add(host)
+        if host not in self._needed_hosts:
+            self._needed_hosts.add(host)
             self._has_new_host.set()
-        return _as_address(self.known.hosts.get(host, ""))
+        return _normalize_ip(self.known.hosts.get(host, ""))
 
     @property
     def unresolved(self) -> list[str]:
         """The needed hosts whose names could not be resolved."""
-        return sorted(host for host in self._asked if self.known.hosts.get(host) == "")
+        return sorted(host for host in self._needed_hosts if self.known.hosts.get(host) == "")
 
     def forget_hosts(self) -> None:
         """Stop resolving all hosts. `address_of` adds back those that are still needed."""
-        self._asked = set()
+        self._needed_hosts = set()
 
     async def look_up_hosts(self) -> None:
         """Resolve the needed host names forever: new ones at once, and known ones every minute.
@@ -98,7 +98,7 @@ class NameFeed(MarathonFollower):
         while True:
             self._has_new_host.clear()
             now, hosts = time.monotonic(), self.known.hosts
-            due = [host for host in self._asked if not hosts.get(host) or next_lookup_at.get(host, 0) < now]
+            due = [host for host in self._needed_hosts if not hosts.get(host) or next_lookup_at.get(host, 0) < now]
             addresses = zip(due, await asyncio.gather(*map(_look_up, due)), strict=True)
             next_lookup_at |= dict.fromkeys(due, now + _LOOKUP_SECONDS)
 
@@ -116,23 +116,23 @@ class NameFeed(MarathonFollower):
             self._saved = content
 
     async def _poll(self, session: aiohttp.ClientSession, url: str, digest: str) -> str:
-        answer = await self._next_answer(session, url, "/v2/names", digest, NamesAnswer)
+        answer = await self._fetch_next_answer(session, url, "/v2/names", digest, NamesAnswer)
         if answer.digest != digest:
-            self.take(answer)
+            self.apply_answer(answer)
             self._changed.set()
         return answer.digest
 
-    def take(self, answer: NamesAnswer) -> None:
+    def apply_answer(self, answer: NamesAnswer) -> None:
         """Merge an answer of Marathon, which lists either all apps or only the changed ones, into `known`."""
         known = self.known
         known.master, known.marathon = answer.master or known.master, answer.marathon or known.marathon
 
         # A Marathon without any state may have lost its data. Keep serving the last names.
         if answer.blank and known.apps:
-            self.trouble = _BLANK
+            self.trouble = _NO_STATE_MESSAGE
             return
 
-        apps = {} if answer.complete or self.trouble == _BLANK else dict(known.apps)
+        apps = {} if answer.complete or self.trouble == _NO_STATE_MESSAGE else dict(known.apps)
         for id, raw in answer.apps.items():
             try:
                 app = msgspec.json.decode(raw, type=NamedApp | None)
@@ -143,7 +143,7 @@ class NameFeed(MarathonFollower):
                 continue
 
             in_use = {upstream.task for vip in known.apps.get(id, NamedApp()).vips for upstream in vip.upstreams}
-            vips = tuple(_replace(vip, upstreams=tuple(usable(vip.upstreams, in_use))) for vip in app.vips)
+            vips = tuple(_replace(vip, upstreams=tuple(select_upstreams(vip.upstreams, in_use))) for vip in app.vips)
             apps[id] = _replace(app, vips=vips)
 
         known.apps, self.trouble = apps, ""

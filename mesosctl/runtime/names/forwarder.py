@@ -29,12 +29,12 @@ from mesosctl.runtime.names import messages
 from mesosctl.runtime.names.messages import DnsQuery, ResponseCode
 from mesosctl.runtime.names.name_servers import DnsTransport, NameServer, read_message, resolve, write_message
 
-MOST_QUERIES = 2000
+MAX_QUERIES = 2000
 """The limit of concurrent queries to one list of servers. Further queries are dropped.
 
 Each list has its own limit, so that unresponsive servers cannot crowd out queries for the cluster's names.
 """
-MOST_CONNECTIONS = 200
+MAX_CONNECTIONS = 200
 _USER = "unbound"
 _IDLE_SECONDS = 20
 _LINGER_SECONDS = 60
@@ -83,7 +83,7 @@ class ForwarderProcess:
                     await self._bind(endpoint)
             except OSError as error:
                 raise OSError(f"cannot listen at port {self._address[1]} of {self._address[0]}: {error}") from None
-            listener.listen(MOST_CONNECTIONS)
+            listener.listen(MAX_CONNECTIONS)
             descriptors = (datagrams.fileno(), listener.fileno())
             command = (sys.executable, "-I", "-m", __name__, *map(str, descriptors))
             return await asyncio.create_subprocess_exec(*command, stdin=asyncio.subprocess.PIPE, pass_fds=descriptors)
@@ -113,16 +113,16 @@ class DnsForwarder(asyncio.DatagramProtocol):
     def __init__(self, rules: ForwardingRules) -> None:
         self._lists: dict[tuple[str, ...], _ServerList] = {}
         self._connections = 0
-        self.follow(rules)
+        self.apply_rules(rules)
 
-    def follow(self, rules: ForwardingRules) -> None:
+    def apply_rules(self, rules: ForwardingRules) -> None:
         """Switch to new rules. Server lists that are still needed keep their state, such as which servers are
         silent.
         """
         needed = {(rules.authority,), *rules.clients.values()}
         for addresses in self._lists.keys() - needed:
             for server in self._lists.pop(addresses).servers:
-                server.forget()
+                server.stop_probing()
         for addresses in needed - self._lists.keys():
             self._lists[addresses] = _ServerList(addresses, rules.port)
 
@@ -133,12 +133,12 @@ class DnsForwarder(asyncio.DatagramProtocol):
         self._datagrams = cast("asyncio.DatagramTransport", transport)
 
     def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
-        self._take(data, DnsTransport.UDP, addr[0], lambda reply: self._datagrams.sendto(reply, addr))
+        self._handle_query(data, DnsTransport.UDP, addr[0], lambda reply: self._datagrams.sendto(reply, addr))
 
     async def serve_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Answer the queries on one TCP connection, until the client closes it or is idle for too long."""
         peer = writer.get_extra_info("peername")
-        if self._connections >= MOST_CONNECTIONS or not peer or not self._servers_of(peer[0]):
+        if self._connections >= MAX_CONNECTIONS or not peer or not self._find_client_servers(peer[0]):
             writer.close()
             return
 
@@ -153,12 +153,14 @@ class DnsForwarder(asyncio.DatagramProtocol):
                     async with asyncio.timeout(_IDLE_SECONDS):
                         # Accept no further queries from a client that does not read its replies.
                         await writer.drain()
-                        self._take(await read_message(reader), DnsTransport.TCP, peer[0], send)
+                        self._handle_query(await read_message(reader), DnsTransport.TCP, peer[0], send)
         finally:
             self._connections -= 1
             writer.transport.abort()
 
-    def _take(self, message: bytes, transport: DnsTransport, client: str, send: Callable[[bytes], None]) -> None:
+    def _handle_query(
+        self, message: bytes, transport: DnsTransport, client: str, send: Callable[[bytes], None]
+    ) -> None:
         """Start to resolve one query, and pass the reply to `send`.
 
         A client that is not allowed gets REFUSED. Malformed queries, and those beyond the limit, are dropped.
@@ -168,25 +170,25 @@ class DnsForwarder(asyncio.DatagramProtocol):
         except ValueError:
             return
 
-        destination = self._destination(query, client)
+        destination = self._choose_servers(query, client)
         if destination is None:
-            send(query.error(ResponseCode.REFUSED))
+            send(query.make_error_response(ResponseCode.REFUSED))
             return
 
         async def answer() -> None:
             send(await resolve(query, transport, destination.servers))
 
-        if len(destination.lookups) < MOST_QUERIES:
+        if len(destination.lookups) < MAX_QUERIES:
             lookup = start_one_off(answer())
             destination.lookups.add(lookup)
             lookup.add_done_callback(destination.lookups.discard)
 
-    def _destination(self, query: DnsQuery, client: str) -> _ServerList | None:
+    def _choose_servers(self, query: DnsQuery, client: str) -> _ServerList | None:
         """Return the servers to which a query goes, or None if the client is not allowed."""
-        servers = self._servers_of(client)
+        servers = self._find_client_servers(client)
         return self._authority if servers and any(map(query.is_in, self._zones)) else servers
 
-    def _servers_of(self, client: str) -> _ServerList | None:
+    def _find_client_servers(self, client: str) -> _ServerList | None:
         """Return the servers that resolve external names for a client, or None if the client is not allowed."""
         address = ipaddress.IPv4Address(client)
         return next((servers for network, servers in self._clients if address in network), None)
@@ -208,7 +210,7 @@ async def _serve(datagrams: socket.socket, listener: socket.socket) -> None:
     await loop.create_datagram_endpoint(lambda: forwarder, sock=datagrams)
     server = await asyncio.start_server(forwarder.serve_connection, sock=listener)
     async for rules in all_rules:
-        forwarder.follow(rules)
+        forwarder.apply_rules(rules)
 
     # The controller has exited, and its successor will need the TCP port.
     server.close()

@@ -10,7 +10,7 @@ import struct
 from enum import IntEnum
 from typing import NamedTuple
 
-LONGEST = 65535
+MAX_MESSAGE_BYTES = 65535
 TYPE_A, TYPE_AAAA = 1, 28
 
 _HEADER = struct.Struct("!6H")
@@ -77,23 +77,23 @@ class DnsQuery(NamedTuple):
     def is_answered_by(self, message: bytes) -> bool:
         if len(message) < _HEADER.size:
             return False
-        header = header_of(message)
+        header = parse_header(message)
         return header.is_response and header.id == self.header.id
 
-    def error(self, code: ResponseCode) -> bytes:
+    def make_error_response(self, code: ResponseCode) -> bytes:
         """Return a response to this query that has the response code `code` and no records."""
         flags = _RESPONSE | _RECURSION_AVAILABLE | (self.header.flags & _RECURSION_DESIRED) | code
         return _HEADER.pack(*DnsHeader(self.header.id, flags)) + self.message[_HEADER.size : self.question_end]
 
 
-def header_of(message: bytes) -> DnsHeader:
+def parse_header(message: bytes) -> DnsHeader:
     return DnsHeader(*_HEADER.unpack_from(message))
 
 
 def read_query(message: bytes) -> DnsQuery:
     """Parse a message. Raises ValueError unless it is a query with exactly one question."""
     try:
-        header = header_of(message)
+        header = parse_header(message)
         labels, position = [], _HEADER.size
         while length := message[position]:
             if length > _LONGEST_LABEL:
@@ -109,7 +109,7 @@ def read_query(message: bytes) -> DnsQuery:
     return DnsQuery(message, header, tuple(labels), record_type, question_end=position + 1 + _TYPE_AND_CLASS.size)
 
 
-def address_query(name: str) -> DnsQuery:
+def make_address_query(name: str) -> DnsQuery:
     """Return a query for the A record of `name`, with a random id."""
     header = DnsHeader(id=secrets.randbits(16), flags=_RECURSION_DESIRED)
     labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))

@@ -29,7 +29,7 @@ LATE_SECONDS = 0.5
 """If no reply has come after this time, the next server is asked as well."""
 DENIAL_SECONDS = 4.5
 """How long a denial is held back to wait for earlier servers. Clients give up after five seconds."""
-LONGEST_SECONDS = 15.0
+LOOKUP_TIMEOUT_SECONDS = 15.0
 _PROBE_SECONDS = 1.0
 _PROBES_UNTIL_SILENT = 2
 _FAILURE_CODES = (ResponseCode.SERVFAIL, ResponseCode.NOTIMP, ResponseCode.REFUSED)
@@ -62,14 +62,14 @@ class NameServer:
         try:
             return await (self._ask_by_udp(query) if transport is DnsTransport.UDP else self._ask_by_tcp(query))
         except (OSError, EOFError):
-            return query.error(ResponseCode.SERVFAIL)
+            return query.make_error_response(ResponseCode.SERVFAIL)
 
-    def suspect(self) -> None:
+    def start_probing(self) -> None:
         """Start to probe the server in the background, because it was late with a reply."""
         if self._probing is None or self._probing.done():
             self._probing = keep_running(self._probe)
 
-    def forget(self) -> None:
+    def stop_probing(self) -> None:
         if self._probing:
             self._probing.cancel()
 
@@ -92,7 +92,7 @@ class NameServer:
         """
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(_PROBE_SECONDS):
-                await self.ask(messages.address_query("localhost"), DnsTransport.UDP)
+                await self.ask(messages.make_address_query("localhost"), DnsTransport.UDP)
                 return True
         return False
 
@@ -102,7 +102,7 @@ class NameServer:
         with socket.socket(self._family, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as connection:
             await loop.sock_connect(connection, (self._address, self._port))
             connection.send(query.message)
-            while not query.is_answered_by(reply := await loop.sock_recv(connection, messages.LONGEST)):
+            while not query.is_answered_by(reply := await loop.sock_recv(connection, messages.MAX_MESSAGE_BYTES)):
                 # Yield to the event loop, so that a flood of unrelated packets cannot block it.
                 await asyncio.sleep(0)
             return reply
@@ -112,7 +112,7 @@ class NameServer:
         with contextlib.closing(writer):
             write_message(writer, query.message)
             reply = await read_message(reader)
-        return reply if query.is_answered_by(reply) else query.error(ResponseCode.SERVFAIL)
+        return reply if query.is_answered_by(reply) else query.make_error_response(ResponseCode.SERVFAIL)
 
 
 async def read_message(reader: asyncio.StreamReader) -> bytes:
@@ -129,10 +129,10 @@ async def resolve(query: DnsQuery, transport: DnsTransport, servers: Sequence[Na
     """Return the best reply of `servers` to a query, or SERVFAIL if none arrives in time."""
     lookup = _Lookup(query, transport, servers)
     try:
-        async with asyncio.timeout(LONGEST_SECONDS):
-            return await lookup.best_reply()
+        async with asyncio.timeout(LOOKUP_TIMEOUT_SECONDS):
+            return await lookup.wait_for_best_reply()
     except TimeoutError:
-        return query.error(ResponseCode.SERVFAIL)
+        return query.make_error_response(ResponseCode.SERVFAIL)
     finally:
         lookup.cancel()
 
@@ -146,38 +146,38 @@ class _Lookup:
         self._attempts: dict[NameServer, asyncio.Task[bytes]] = {}
         self._started = time.monotonic()
 
-    async def best_reply(self) -> bytes:
+    async def wait_for_best_reply(self) -> bytes:
         """Ask more and more servers until a reply can be returned. After a denial, no further server is asked."""
-        while (reply := self._decision()) is None:
-            has_denial = any(kind is _ReplyKind.DENIAL for kind, _ in self._replies())
+        while (reply := self._choose_reply()) is None:
+            has_denial = any(kind is _ReplyKind.DENIAL for kind, _ in self._collect_replies())
             if len(self._attempts) < len(self._servers) and not has_denial:
                 server = self._servers[len(self._attempts)]
                 self._attempts[server] = asyncio.create_task(server.ask(self._query, self._transport))
-            await self._wait()
+            await self._wait_for_reply()
         return reply
 
     def cancel(self) -> None:
         for attempt in self._attempts.values():
             attempt.cancel()
 
-    async def _wait(self) -> None:
+    async def _wait_for_reply(self) -> None:
         """Wait for the next reply, at most `LATE_SECONDS`. If none comes, start probing the servers that are late."""
         pending = {attempt: server for server, attempt in self._attempts.items() if not attempt.done()}
         replied, _ = await asyncio.wait(pending, timeout=LATE_SECONDS, return_when=asyncio.FIRST_COMPLETED)
         if not replied and len(self._servers) > 1:
             for server in pending.values():
-                server.suspect()
+                server.start_probing()
 
-    def _replies(self) -> list[tuple[_ReplyKind, bytes]]:
+    def _collect_replies(self) -> list[tuple[_ReplyKind, bytes]]:
         replies = [attempt.result() for attempt in self._attempts.values() if attempt.done()]
-        return [(_kind_of(reply, self._query), reply) for reply in replies]
+        return [(_classify_reply(reply, self._query), reply) for reply in replies]
 
-    def _decision(self) -> bytes | None:
+    def _choose_reply(self) -> bytes | None:
         """Return the reply for the client, or None while a better one may still come.
 
         An answer is best, then a denial. A failure is returned only when all servers have failed.
         """
-        replies = self._replies()
+        replies = self._collect_replies()
         for kind, reply in replies:
             if kind is _ReplyKind.ANSWER:
                 return reply
@@ -195,13 +195,13 @@ class _Lookup:
             if not attempt.done():
                 if not server.is_silent:
                     return True
-            elif _kind_of(attempt.result(), self._query) is _ReplyKind.DENIAL:
+            elif _classify_reply(attempt.result(), self._query) is _ReplyKind.DENIAL:
                 break
         return False
 
 
-def _kind_of(reply: bytes, query: DnsQuery) -> _ReplyKind:
-    header = messages.header_of(reply)
+def _classify_reply(reply: bytes, query: DnsQuery) -> _ReplyKind:
+    header = messages.parse_header(reply)
     if header.code in _FAILURE_CODES or header.is_referral:
         return _ReplyKind.FAILURE
     if header.code == ResponseCode.NXDOMAIN:

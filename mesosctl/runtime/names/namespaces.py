@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from mesosctl.runtime.names import published
-from mesosctl.runtime.process.spawn import Mount, bind
+from mesosctl.runtime.process.spawn import Mount, bind_mount
 
 log = logging.getLogger(__name__)
 T = TypeVar("T")
@@ -46,18 +46,18 @@ def mount_resolv_conf(run_dir: str, *, serving: bool) -> None:
         if not os.path.samestat(os.stat(published.RESOLV_CONF), file_to_replace):
             return  # the change has been made already, or the task has a volume at this path
         if serving:
-            bind(Mount(service_file, published.RESOLV_CONF, read_only=True))
+            bind_mount(Mount(service_file, published.RESOLV_CONF, read_only=True))
         else:
-            _call(_libc.umount2(published.RESOLV_CONF.encode(), _MNT_DETACH))
+            _check_libc_result(_libc.umount2(published.RESOLV_CONF.encode(), _MNT_DETACH))
 
-    for namespace in _marked_namespaces(folder):
+    for namespace in _iter_task_namespaces(folder):
         try:
-            _inside(namespace, replace)
+            _run_in_namespace(namespace, replace)
         except OSError as error:
             log.warning("cannot change the resolv.conf of a task: %s", error)
 
 
-def in_containers(work: Callable[[], T]) -> Iterator[T]:
+def run_in_container_networks(work: Callable[[], T]) -> Iterator[T]:
     """Call `work` in the network namespace of each Docker container that has one, and yield the results.
 
     A container is skipped if `work` raises OSError there.
@@ -65,11 +65,11 @@ def in_containers(work: Callable[[], T]) -> Iterator[T]:
     for path in _DOCKER_NETWORKS.glob("????????????"):
         with contextlib.suppress(OSError):
             with path.open("rb") as namespace:
-                result = _inside(namespace.fileno(), work)
+                result = _run_in_namespace(namespace.fileno(), work)
             yield result
 
 
-def _marked_namespaces(folder: Path) -> Iterable[int]:
+def _iter_task_namespaces(folder: Path) -> Iterable[int]:
     """Yield a file descriptor for the mount namespace of each task. It is valid until the next one is requested.
 
     A task's namespace is recognized by having `folder` mounted. Namespaces that a task has created within a user
@@ -89,19 +89,19 @@ def _marked_namespaces(folder: Path) -> Iterable[int]:
                 yield namespace.fileno()
 
 
-def _inside(namespace: int, work: Callable[[], T]) -> T:
+def _run_in_namespace(namespace: int, work: Callable[[], T]) -> T:
     """Call `work` in a new thread that has entered the namespace with this file descriptor, and return the result."""
 
     def enter() -> T:
         # A thread cannot enter a mount namespace while it shares its root directory with other threads.
-        _call(_libc.unshare(_CLONE_FS))
-        _call(_libc.setns(namespace, 0))
+        _check_libc_result(_libc.unshare(_CLONE_FS))
+        _check_libc_result(_libc.setns(namespace, 0))
         return work()
 
     with ThreadPoolExecutor(1) as thread:
         return thread.submit(enter).result()
 
 
-def _call(result: int) -> None:
+def _check_libc_result(result: int) -> None:
     if result != 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))

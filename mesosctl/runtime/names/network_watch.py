@@ -37,7 +37,7 @@ class NetworkWatch:
     def containers_reach_resolver(self) -> bool:
         return self._containers is not ContainerReach.NOTHING
 
-    def findings(self) -> Iterator[NamesFinding]:
+    def list_findings(self) -> Iterator[NamesFinding]:
         """Yield the problems that the last check found, the most serious first."""
         address, vips = self._settings.address, self._settings.vip_network
         if not self._has_routes:
@@ -53,7 +53,7 @@ class NetworkWatch:
         if self._containers is ContainerReach.RESOLVER_ONLY:
             yield NamesFinding(NamesTrouble.CONTAINER_VIPS, f"containers cannot reach the VIPs in {vips}")
 
-    async def look(self, bridge_networks: Sequence[str], *, has_vips: bool) -> None:
+    async def check_and_repair(self, bridge_networks: Sequence[str], *, has_vips: bool) -> None:
         """Restore missing routes, and probe the resolver and the VIPs from the host and from Docker containers.
 
         Raises FileNotFoundError if the VIPs' network namespace is gone, because HAProxy must then be restarted in a new
@@ -63,37 +63,39 @@ class NetworkWatch:
         if namespace and not os.path.exists(f"/run/netns/{namespace}"):
             raise FileNotFoundError(f"the network namespace {namespace} has been deleted")
 
-        await self._keep_routes()
+        await self._restore_routes()
 
         # An address is probed only if its route exists. Otherwise the probe could leave the host.
-        self.resolver_answers = probes.has_address(self._settings) and await self._passes(probes.resolver_answers)
+        self.resolver_answers = probes.has_address(self._settings) and await self._run_probe(probes.resolver_answers)
         can_try_vip = has_vips and self._has_routes
-        self._vip_answers = not can_try_vip or await self._passes(probes.vip_answers)
+        self._vip_answers = not can_try_vip or await self._run_probe(probes.vip_answers)
 
         self._bridge_is_cut_off = bool(namespace) and probes.bridge_is_cut_off()
         if namespace and self.resolver_answers:
-            await self._look_from_containers(bridge_networks, with_vip=can_try_vip and self._vip_answers)
+            await self._probe_from_containers(bridge_networks, with_vip=can_try_vip and self._vip_answers)
 
-    async def _passes(self, probe: Callable[[NamesSettings], bool]) -> bool:
+    async def _run_probe(self, probe: Callable[[NamesSettings], bool]) -> bool:
         try:
             return await asyncio.to_thread(probe, self._settings)
         except OSError:
             return False
 
-    async def _keep_routes(self) -> None:
+    async def _restore_routes(self) -> None:
         if not probes.has_routes(self._settings):
             if self._has_routes:
                 log.warning("restoring the routes to %s and %s", self._settings.address, self._settings.vip_network)
             await self._repair()
         self._has_routes = probes.has_routes(self._settings)
 
-    async def _look_from_containers(self, bridge_networks: Sequence[str], *, with_vip: bool) -> None:
+    async def _probe_from_containers(self, bridge_networks: Sequence[str], *, with_vip: bool) -> None:
         """Find out what bridge containers can reach. If they reach nothing, repair the network and probe again."""
-        reach = await asyncio.to_thread(probes.reach_of_containers, self._settings, bridge_networks, with_vip=with_vip)
+        reach = await asyncio.to_thread(
+            probes.probe_from_containers, self._settings, bridge_networks, with_vip=with_vip
+        )
         if reach is ContainerReach.NOTHING:
             await self._repair()
             reach = await asyncio.to_thread(
-                probes.reach_of_containers, self._settings, bridge_networks, with_vip=with_vip
+                probes.probe_from_containers, self._settings, bridge_networks, with_vip=with_vip
             )
 
         # UNKNOWN means that there was no container to probe from. It must not replace NOTHING, or the next container

@@ -23,9 +23,9 @@ from mesosctl.runtime.names.vips import probe_address
 
 _ATTEMPTS, _SECONDS, _PAUSE_SECONDS = 3, 1.0, 0.1
 """A probe is tried several times, because a packet may be lost or the host may be busy."""
-_CONTAINERS = 2
+_CONTAINERS_TO_PROBE = 2
 _DEFAULT_BRIDGE = Path("/sys/class/net/docker0")
-_HAS_NO_NETWORK = (errno.ENETUNREACH, errno.EPERM)
+_NO_NETWORK_ERRNOS = (errno.ENETUNREACH, errno.EPERM)
 """The errors that occur in a container that has no network, or has a firewall of its own."""
 
 
@@ -41,7 +41,7 @@ class ContainerReach(Enum):
 
 def has_address(settings: NamesSettings) -> bool:
     """Return whether the resolver's address is assigned to this host."""
-    return not settings.namespace or routing.source_for(settings.address) == settings.address
+    return not settings.namespace or routing.find_source_address(settings.address) == settings.address
 
 
 def has_routes(settings: NamesSettings) -> bool:
@@ -54,7 +54,7 @@ def has_routes(settings: NamesSettings) -> bool:
         return True
     whole_network = IPv4Network(settings.vip_network).supernet()
     is_guarded = any(route.rejects and route.network == whole_network for route in routing.read_table())
-    return is_guarded and routing.source_for(probe_address(settings)) == settings.address
+    return is_guarded and routing.find_source_address(probe_address(settings)) == settings.address
 
 
 def resolver_answers(settings: NamesSettings) -> bool:
@@ -80,14 +80,14 @@ def bridge_is_cut_off() -> bool:
     return has_containers and not any(route.is_direct for route in routes)
 
 
-def reach_of_containers(settings: NamesSettings, bridge_networks: Sequence[str], *, with_vip: bool) -> ContainerReach:
+def probe_from_containers(settings: NamesSettings, bridge_networks: Sequence[str], *, with_vip: bool) -> ContainerReach:
     """Probe from a few containers on Docker's bridges, and return the best result.
 
     The best one counts because a container may be in a network that is isolated on purpose.
     """
 
     def probe() -> ContainerReach:
-        source = routing.source_for(settings.address)
+        source = routing.find_source_address(settings.address)
         if not source or not any(IPv4Address(source) in IPv4Network(network) for network in bridge_networks):
             return ContainerReach.UNKNOWN
         if not resolver_answers(settings):
@@ -96,8 +96,10 @@ def reach_of_containers(settings: NamesSettings, bridge_networks: Sequence[str],
             return ContainerReach.RESOLVER_ONLY
         return ContainerReach.EVERYTHING
 
-    results = (reach for reach in namespaces.in_containers(probe) if reach is not ContainerReach.UNKNOWN)
-    return max(itertools.islice(results, _CONTAINERS), key=lambda reach: reach.value, default=ContainerReach.UNKNOWN)
+    results = (reach for reach in namespaces.run_in_container_networks(probe) if reach is not ContainerReach.UNKNOWN)
+    return max(
+        itertools.islice(results, _CONTAINERS_TO_PROBE), key=lambda reach: reach.value, default=ContainerReach.UNKNOWN
+    )
 
 
 def _succeeds(attempt: Callable[[NamesSettings], bool], settings: NamesSettings) -> bool:
@@ -107,20 +109,20 @@ def _succeeds(attempt: Callable[[NamesSettings], bool], settings: NamesSettings)
             if attempt(settings):
                 return True
         except OSError as error:
-            if error.errno in _HAS_NO_NETWORK:
+            if error.errno in _NO_NETWORK_ERRNOS:
                 raise
         time.sleep(_PAUSE_SECONDS)
     return False
 
 
 def _ask_resolver(settings: NamesSettings) -> bool:
-    query = messages.address_query("mesos")
+    query = messages.make_address_query("mesos")
     with socket.socket(type=socket.SOCK_DGRAM) as connection:
         connection.settimeout(_SECONDS)
         connection.connect((settings.address, settings.port))
         connection.send(query.message)
-        reply = connection.recv(messages.LONGEST)
-    return query.is_answered_by(reply) and messages.header_of(reply).code == ResponseCode.NOERROR
+        reply = connection.recv(messages.MAX_MESSAGE_BYTES)
+    return query.is_answered_by(reply) and messages.parse_header(reply).code == ResponseCode.NOERROR
 
 
 def _ask_vip(settings: NamesSettings) -> bool:

@@ -33,7 +33,7 @@ class ContainerResolver(msgspec.Struct, frozen=True):
     servers: tuple[str, ...]
 
 
-def container_resolver() -> ContainerResolver | None:
+def read_container_resolver() -> ContainerResolver | None:
     """Return the DNS settings for Docker containers, or None if this host does not run mesos-names."""
     folder = Path(RUN_DIR, FOLDER)
     try:

@@ -26,65 +26,69 @@ Leader = tuple[str, int] | None
 _AGENT_DOMAIN = "marathon.slave.mesos"
 
 
-def of_app(app: NamedApp, address_of: AddressOf) -> Records:
+def build_app_records(app: NamedApp, address_of: AddressOf) -> Records:
     """Return the address and SRV records of an app and its tasks. Tasks on unresolved hosts are left out.
 
     The records under `marathon.slave.mesos` equal those under `marathon.mesos`, because a task always has its agent's
     address.
     """
 
-    def pairs(domain: str) -> Iterator[tuple[str, str]]:
+    def iter_records(domain: str) -> Iterator[tuple[str, str]]:
         for task in app.tasks:
             if not (address := address_of(task.host)):
                 continue
-            yield from ((f"{name}.{domain}", _address(address)) for name in (task.name, *app.names))
+            yield from ((f"{name}.{domain}", _format_address(address)) for name in (task.name, *app.names))
             for port in task.ports:
-                service = _service(f"{task.name}.{domain}", port.number)
+                service = _format_srv(f"{task.name}.{domain}", port.number)
                 for name in (f"_{name}._{port.protocol}.{domain}" for name in app.names):
                     yield name, service
                     if port.name:
                         yield f"_{port.name}.{name}", service
 
-    return _collect((*pairs(DOMAIN), *pairs(_AGENT_DOMAIN)))
+    return _group_by_name((*iter_records(DOMAIN), *iter_records(_AGENT_DOMAIN)))
 
 
-def of_cluster(settings: NamesSettings, master: Leader, marathon: Leader, address_of: AddressOf) -> Records:
+def build_cluster_records(settings: NamesSettings, master: Leader, marathon: Leader, address_of: AddressOf) -> Records:
     """Return the records for the masters, the agents, the leading master and the leading Marathon."""
     hosts = [
         *(("master.mesos", host) for host in settings.masters),
         *((f"master{number}.mesos", host) for number, host in enumerate(settings.masters)),
         *(("slave.mesos", host) for host in settings.agents),
     ]
-    services = [("_slave._tcp.mesos", _service("slave.mesos", settings.agent_port))]
+    services = [("_slave._tcp.mesos", _format_srv("slave.mesos", settings.agent_port))]
 
     if master:
         hosts.append(("leader.mesos", master[0]))
-        services += [(f"_leader._{protocol}.mesos", _service("leader.mesos", master[1])) for protocol in ("tcp", "udp")]
+        services += [
+            (f"_leader._{protocol}.mesos", _format_srv("leader.mesos", master[1])) for protocol in ("tcp", "udp")
+        ]
     if marathon:
         hosts.append((DOMAIN, marathon[0]))
-        services.append((f"_framework._tcp.{DOMAIN}", _service(DOMAIN, marathon[1])))
+        services.append((f"_framework._tcp.{DOMAIN}", _format_srv(DOMAIN, marathon[1])))
 
-    return _collect((*((name, _address(address_of(host))) for name, host in hosts if address_of(host)), *services))
-
-
-def of_vips(addresses: Mapping[str, str]) -> Records:
-    return _collect((f"{name}.{VIP_DOMAIN}", _address(address)) for name, address in addresses.items())
+    return _group_by_name(
+        (*((name, _format_address(address_of(host))) for name, host in hosts if address_of(host)), *services)
+    )
 
 
-def of_probe(address: str) -> Records:
+def build_vip_records(addresses: Mapping[str, str]) -> Records:
+    return _group_by_name((f"{name}.{VIP_DOMAIN}", _format_address(address)) for name, address in addresses.items())
+
+
+def build_probe_records(address: str) -> Records:
     """Return the record for the VIP that exists only for health probes."""
-    return _collect([(PROBE_NAME, _address(address))])
+    return _group_by_name([(PROBE_NAME, _format_address(address))])
 
 
-def _address(address: str) -> str:
+def _format_address(address: str) -> str:
     return f"{'AAAA' if ':' in address else 'A'} {address}"
 
 
-def _service(target: str, port: int) -> str:
+def _format_srv(target: str, port: int) -> str:
     return f"SRV 0 0 {port} {target}."
 
 
-def _collect(pairs: Iterable[tuple[str, str]]) -> Records:
+def _group_by_name(pairs: Iterable[tuple[str, str]]) -> Records:
     """Group (name, data) pairs by name, and drop names with a label of more than 63 characters.
 
     The underscore that an SRV name adds can make a valid label too long.

@@ -32,7 +32,7 @@ class ResolvConf(NamedTuple):
     search: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
 
-    def through(self, resolver: str) -> ResolvConf:
+    def with_only_server(self, resolver: str) -> ResolvConf:
         """Return a copy that has `resolver` as its only server.
 
         There must be no fallback servers. musl asks all servers at once, and would believe one that is quicker to deny
@@ -40,7 +40,7 @@ class ResolvConf(NamedTuple):
         """
         return self._replace(servers=(resolver,))
 
-    def text(self) -> str:
+    def render(self) -> str:
         lines = ["# Written by mesos-names from the host's settings. It is kept up to date."]
         lines += [f"nameserver {server}" for server in self.servers]
         if self.search:
@@ -78,7 +78,7 @@ def parse(text: str, own: str) -> ResolvConf:
     servers, search, options = list[str](), list[str](), list[str]()
     for key, *values in filter(None, (re.split("[#;]", line)[0].split() for line in text.splitlines())):
         if key == "nameserver":
-            servers += _addresses(values[:1], own)
+            servers += _parse_addresses(values[:1], own)
         elif key in ("search", "domain"):
             search = values
         elif key == "options":
@@ -86,7 +86,7 @@ def parse(text: str, own: str) -> ResolvConf:
     return ResolvConf(tuple(servers), tuple(search), tuple(options))
 
 
-def _addresses(texts: Iterable[str], own: str) -> Iterator[str]:
+def _parse_addresses(texts: Iterable[str], own: str) -> Iterator[str]:
     """Yield those of `texts` that are valid IP addresses, except `own`."""
     for text in texts:
         with contextlib.suppress(ValueError):
@@ -101,21 +101,21 @@ def _read(path: str) -> str:
         return ""
 
 
-def _routable(conf: ResolvConf) -> ResolvConf:
+def _keep_routable_servers(conf: ResolvConf) -> ResolvConf:
     """Return a copy with only the servers that a bridge container can reach: IPv4, and not on loopback."""
     addresses = map(ipaddress.ip_address, conf.servers)
     routable = (address for address in addresses if address.version == 4 and not address.is_loopback)
     return conf._replace(servers=tuple(map(str, routable)))
 
 
-def _read_engine(settings: NamesSettings) -> tuple[ResolvConf, str]:
+def _read_docker_settings(settings: NamesSettings) -> tuple[ResolvConf, str]:
     """Return the DNS settings for containers in Docker's daemon.json, and the name of the default bridge."""
     try:
         engine = json.loads(_read(settings.docker_settings) or "{}")
         servers, search, options = (tuple(map(str, engine.get(key) or ())) for key in ("dns", "dns-search", "dns-opts"))
     except (ValueError, AttributeError, TypeError):
         return ResolvConf(), _DEFAULT_BRIDGE
-    conf = ResolvConf(tuple(_addresses(servers, settings.address)), search, options)
+    conf = ResolvConf(tuple(_parse_addresses(servers, settings.address)), search, options)
     return conf, str(engine.get("bridge") or _DEFAULT_BRIDGE)
 
 
@@ -126,9 +126,11 @@ def read_host(settings: NamesSettings) -> HostDns:
     """
     host = parse(_read(settings.resolv_conf), settings.address)
     uplinks = (parse(_read(path), settings.address) for path in UPLINK_FILES)
-    inherited = next((conf for conf in map(_routable, (host, *uplinks)) if conf.servers), _routable(host))
+    inherited = next(
+        (conf for conf in map(_keep_routable_servers, (host, *uplinks)) if conf.servers), _keep_routable_servers(host)
+    )
 
-    engine, default_bridge = _read_engine(settings)
+    engine, default_bridge = _read_docker_settings(settings)
     bridges: list[routing.KernelRoute] = []
     for route in routing.read_table():
         if not route.is_direct:
@@ -156,16 +158,18 @@ def publish(settings: NamesSettings, dns: HostDns, *, serving: bool, reachable: 
     `serving` is whether the resolver answers, and `reachable` is whether bridge containers can reach it.
     """
     folder, resolver = Path(settings.run_dir, published.FOLDER), settings.address
-    for_host = dns.host.through(resolver) if serving else dns.host
-    for_bridge = dns.bridge.through(resolver) if serving and reachable and dns.knows_default_bridge else dns.bridge
+    for_host = dns.host.with_only_server(resolver) if serving else dns.host
+    for_bridge = (
+        dns.bridge.with_only_server(resolver) if serving and reachable and dns.knows_default_bridge else dns.bridge
+    )
     with_fallbacks = (resolver, *dns.bridge.servers) if reachable else dns.bridge.servers
 
     files = {
-        published.HOST_FILE: for_host.text(),
-        published.BRIDGE_FILE: for_bridge.text(),
+        published.HOST_FILE: for_host.render(),
+        published.BRIDGE_FILE: for_bridge.render(),
         # If this process is killed, the systemd unit copies the `.stopped` files over the others.
-        f"{published.HOST_FILE}.stopped": dns.host.text(),
-        f"{published.BRIDGE_FILE}.stopped": dns.bridge.text(),
+        f"{published.HOST_FILE}.stopped": dns.host.render(),
+        f"{published.BRIDGE_FILE}.stopped": dns.bridge.render(),
         published.SERVERS_FILE: " ".join(with_fallbacks),
     }
 

@@ -31,12 +31,12 @@ def read_table() -> list[KernelRoute]:
     routes = []
     for line in Path("/proc/net/route").read_text(errors="replace").splitlines()[1:]:
         device, destination, _gateway, flags, _references, _use, _metric, mask, *_ = line.split()
-        network = IPv4Network(f"{_address(destination)}/{int(mask, 16).bit_count()}", strict=False)
+        network = IPv4Network(f"{_parse_hex_address(destination)}/{int(mask, 16).bit_count()}", strict=False)
         routes.append(KernelRoute(device, network, int(flags, 16)))
     return routes
 
 
-def source_for(destination: str) -> str:
+def find_source_address(destination: str) -> str:
     """Return the source address that this thread would use to reach `destination`, or "" if there is no route.
 
     The kernel decides this, so all routing rules and tables are taken into account.
@@ -49,5 +49,5 @@ def source_for(destination: str) -> str:
         return str(connection.getsockname()[0])
 
 
-def _address(hexadecimal: str) -> str:
+def _parse_hex_address(hexadecimal: str) -> str:
     return socket.inet_ntoa(int(hexadecimal, 16).to_bytes(4, sys.byteorder))

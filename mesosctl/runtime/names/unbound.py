@@ -21,7 +21,7 @@ from mesosctl.runtime.names.settings import NamesSettings
 ADDRESS = "127.0.53.53"
 CONFIGURATION = "unbound.conf"
 _BATCH = 500
-_MOST_CHANGES = 5000
+_MAX_INCREMENTAL_CHANGES = 5000
 """If more names than this are added or removed, a reload is quicker than individual commands."""
 _END_OF_LIST = "\x04"
 _POLL_SECONDS = 0.02
@@ -31,7 +31,7 @@ class UnboundError(Exception):
     pass
 
 
-def _server(settings: NamesSettings) -> str:
+def _render_base_configuration(settings: NamesSettings) -> str:
     """Return unbound's configuration without the records. `refuse_non_local` keeps it from asking other servers."""
     zones = "".join(
         f'  local-zone: "{zone}." static\n  local-data: "{zone}. {TTL} SOA mesos. root.mesos. 1 60 60 60 {TTL}"\n'
@@ -63,7 +63,7 @@ server:
 {zones}"""
 
 
-def _lines(records: Records) -> Iterator[str]:
+def _format_records(records: Records) -> Iterator[str]:
     return (f"{name}. {TTL} {data}" for name, values in records.items() for data in values)
 
 
@@ -75,7 +75,7 @@ class Unbound:
         self._folder = Path(settings.run_dir)
         self._process: asyncio.subprocess.Process | None = None
         self._records: Records = {}
-        self._has_records = False
+        self._is_in_sync = False
         """Whether unbound is known to have exactly `_records`. False before the start and after a failed update."""
 
     @property
@@ -84,13 +84,13 @@ class Unbound:
 
     async def serve(self, records: Records) -> None:
         """Make unbound serve exactly these records, starting it if necessary. Raises UnboundError and OSError."""
-        can_change = self._has_records and len(records.keys() ^ self._records.keys()) <= _MOST_CHANGES
-        self._has_records = False
+        can_change = self._is_in_sync and len(records.keys() ^ self._records.keys()) <= _MAX_INCREMENTAL_CHANGES
+        self._is_in_sync = False
         if can_change:
-            await self._change(records)
+            await self._update_incrementally(records)
         else:
             await self._load(records)
-        self._records, self._has_records = records, True
+        self._records, self._is_in_sync = records, True
 
     def stop(self) -> None:
         if self._process:
@@ -100,11 +100,11 @@ class Unbound:
 
     async def _load(self, records: Records) -> None:
         """Write the configuration with all records, start or reload unbound, and wait until it answers."""
-        data = "".join(f'  local-data: "{line}"\n' for line in _lines(records))
-        write_atomically(self._folder / CONFIGURATION, (_server(self._settings) + data).encode())
+        data = "".join(f'  local-data: "{line}"\n' for line in _format_records(records))
+        write_atomically(self._folder / CONFIGURATION, (_render_base_configuration(self._settings) + data).encode())
 
         if self._process:
-            await self._tell("reload")
+            await self._send_command("reload")
         else:
             command = (self._settings.unbound, "-d", "-c", self._folder / CONFIGURATION)
             (self._folder / "unbound.sock").unlink(missing_ok=True)
@@ -112,13 +112,13 @@ class Unbound:
 
         for _ in range(round(START_SECONDS / _POLL_SECONDS)):
             with contextlib.suppress(FileNotFoundError, ConnectionError):
-                return await self._tell("status")
+                return await self._send_command("status")
             if self.has_exited:
                 break
             await asyncio.sleep(_POLL_SECONDS)
         raise UnboundError("unbound did not start; its messages are in the log")
 
-    async def _change(self, records: Records) -> None:
+    async def _update_incrementally(self, records: Records) -> None:
         """Send unbound only the differences between its current records and `records`.
 
         unbound cannot remove one record of a name, only all of them. A name that loses a record is therefore removed
@@ -132,23 +132,23 @@ class Unbound:
 
         if shrunk:
             for zone in ZONES:
-                await self._tell(f"view_local_zone changing {zone} transparent")
-            await self._tell_each("view_local_datas changing", _lines(shrunk))
+                await self._send_command(f"view_local_zone changing {zone} transparent")
+            await self._send_in_batches("view_local_datas changing", _format_records(shrunk))
 
-        await self._tell_each("local_datas_remove", [*shrunk, *old.keys() - records.keys()])
-        await self._tell_each("local_datas", _lines(added | shrunk))
+        await self._send_in_batches("local_datas_remove", [*shrunk, *old.keys() - records.keys()])
+        await self._send_in_batches("local_datas", _format_records(added | shrunk))
 
         if shrunk:
             for zone in ZONES:
-                await self._tell(f"view_local_zone_remove changing {zone}")
+                await self._send_command(f"view_local_zone_remove changing {zone}")
 
-    async def _tell_each(self, command: str, lines: Iterable[str]) -> None:
+    async def _send_in_batches(self, command: str, lines: Iterable[str]) -> None:
         """Send a command's lines in batches, because unbound answers no queries while it executes a command."""
         remaining = iter(lines)
         while batch := list(itertools.islice(remaining, _BATCH)):
-            await self._tell(command, batch)
+            await self._send_command(command, batch)
 
-    async def _tell(self, command: str, lines: Iterable[str] | None = None) -> None:
+    async def _send_command(self, command: str, lines: Iterable[str] | None = None) -> None:
         """Send a command to unbound's control socket, as unbound-control(8) does. Raises UnboundError and OSError.
 
         `lines` are the input of a command that takes a list. The character EOT ends the list.

@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
-from mesosctl.runtime.balancing.haproxy import Haproxy, connection_limit
-from mesosctl.runtime.balancing.slots import assign_slots, failed_slots, slot_commands
+from mesosctl.runtime.balancing.haproxy import Haproxy, render_connection_limit
+from mesosctl.runtime.balancing.slots import assign_slots, build_slot_commands, find_down_addresses
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 
@@ -74,7 +74,7 @@ def assign_addresses(names: Collection[str], present: Mapping[str, str], network
     return addresses
 
 
-def render(settings: NamesSettings, listeners: Iterable[VipListener]) -> Iterator[str]:
+def render_configuration(settings: NamesSettings, listeners: Iterable[VipListener]) -> Iterator[str]:
     """Yield the pieces of HAProxy's configuration: global settings, the probe VIP, and a section for each listener.
 
     Connections may belong to a long-lived pool. So old workers have no time limit after a reload, and idle connections
@@ -88,7 +88,7 @@ global
   chroot {settings.run_dir}/empty
   stats socket {settings.run_dir}/worker.sock mode 600 level admin expose-fd listeners
   log stdout format short daemon
-{connection_limit()}
+{render_connection_limit()}
 defaults
   mode tcp
   log global
@@ -149,26 +149,26 @@ class VipBalancer(Haproxy):
             old = self._backends.get(backend_name(route))
             new = ProxyBackend(route, is_public=False, slots=assign_slots(route, old.slots if old else ()))
             listeners.append(VipListener(address, new))
-            commands += slot_commands(old, new)
+            commands += build_slot_commands(old, new)
 
         layouts = [listener.layout for listener in listeners]
         needs_reload = self._needs_reload or layouts != self._layouts
         # If the update raises an error, the flag stays set, and the next update reloads.
         self._needs_reload = True
         if needs_reload:
-            await self.load("".join(render(self._settings, listeners)))
+            await self.load("".join(render_configuration(self._settings, listeners)))
         elif commands:
-            await self.tell(commands)
+            await self.run_commands(commands)
 
         self._needs_reload, self._layouts = False, layouts
         self._backends = {listener.backend.name: listener.backend for listener in listeners}
 
-    async def unreachable_tasks(self) -> set[Upstream]:
+    async def find_unreachable_tasks(self) -> set[Upstream]:
         """Return the tasks that Marathon considers ready, but to which HAProxy cannot connect."""
-        failed = await self.failed_servers() if self.has_vips else set()
+        failed = await self.list_down_servers() if self.has_vips else set()
         unreachable = set()
         for backend in self._backends.values():
-            down = failed_slots(backend, failed)
+            down = find_down_addresses(backend, failed)
             ready = (upstream for upstream in backend.route.upstreams if upstream.state == "ready")
             unreachable |= {upstream for upstream in ready if (upstream.host, upstream.port) in down}
         return unreachable

@@ -20,7 +20,7 @@ _HEADERS = {
 }
 
 
-_PART = r"{name:(?:marathon/)?[a-z]+\.(?:js|css)}"
+_ASSET_PATTERN = r"{name:(?:marathon/)?[a-z]+\.(?:js|css)}"
 
 
 def page_routes(name: str, base: str = "") -> list[web.RouteDef]:
@@ -29,13 +29,13 @@ def page_routes(name: str, base: str = "") -> list[web.RouteDef]:
     `name` is "master", "agent" or "marathon".
     """
 
-    async def page(request: web.Request) -> web.StreamResponse:
+    async def serve_page(request: web.Request) -> web.StreamResponse:
         return web.FileResponse(FILES / f"{name}.html", headers=_HEADERS)
 
-    async def part(request: web.Request) -> web.StreamResponse:
+    async def serve_asset(request: web.Request) -> web.StreamResponse:
         path = FILES / request.match_info["name"]
         if not path.is_file():
             raise web.HTTPNotFound
         return web.FileResponse(path, headers=_HEADERS)
 
-    return [web.get(f"{base}/", page), web.get(f"{base}/page/{_PART}", part)]
+    return [web.get(f"{base}/", serve_page), web.get(f"{base}/page/{_ASSET_PATTERN}", serve_asset)]

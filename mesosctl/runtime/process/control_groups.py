@@ -17,19 +17,19 @@ def cpu_weight(cpus: float) -> int:
     return min(max(round(cpus * WEIGHT_PER_CPU), MIN_WEIGHT), MAX_WEIGHT)
 
 
-def numbers(file: Path) -> dict[str, int]:
+def read_counters(file: Path) -> dict[str, int]:
     """Read a file with a name and a number on each line. Raises OSError."""
     lines = (line.split() for line in file.read_text().splitlines())
     return {line[0]: int(line[1]) for line in lines if len(line) == 2}
 
 
-def memory_statistics(group: Path) -> dict[str, int | None]:
+def read_memory_statistics(group: Path) -> dict[str, int | None]:
     """Return the fields of ResourceStatistics that break down a cgroup's memory usage. Raises OSError.
 
     Shared memory is reported as anonymous memory. The kernel counts it as cache, but cannot drop it to stay within the
     limit.
     """
-    details = numbers(group / "memory.stat")
+    details = read_counters(group / "memory.stat")
     swap_file = group / "memory.swap.current"
 
     if "total_rss" in details:  # cgroup v1
@@ -52,7 +52,7 @@ def memory_statistics(group: Path) -> dict[str, int | None]:
     }
 
 
-def container_group(pid: int, container_id: str, controller: str) -> Path:
+def find_container_group(pid: int, container_id: str, controller: str) -> Path:
     """Return the directory of a Docker container's cgroup for one controller, such as "cpu". Raises OSError.
 
     `pid` is the container's first process.

@@ -18,7 +18,7 @@ from mesosctl.runtime.process.processes import is_alive, start_time
 _POLL_SECONDS = 0.1
 
 
-def exit_of(pid: int) -> asyncio.Future[None]:
+def watch_exit(pid: int) -> asyncio.Future[None]:
     """Return a future that is done once the process is a zombie or gone. Cancel the future to stop watching.
 
     A child's pid is not reused until the caller reaps it, so its process group and session can still be killed safely.

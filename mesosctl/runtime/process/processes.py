@@ -19,9 +19,9 @@ _PR_SET_NO_NEW_PRIVS = 38
 _prctl = ctypes.CDLL(None, use_errno=True).prctl
 """libc's prctl(2). It is looked up at import, so that forked executors share it with the fork server."""
 _SANDBOX_VARIABLE = b"MESOS_DIRECTORY="
-_PASSES = 20
+_KILL_PASSES = 20
 """How often a session's processes are listed and killed. One may fork while the others are being killed."""
-_ENDED = (b"Z", b"X")
+_ZOMBIE_STATES = (b"Z", b"X")
 
 
 @dataclass(frozen=True)
@@ -38,7 +38,7 @@ class Process:
     resident_pages: int
 
 
-def processes() -> Iterator[Process]:
+def read_processes() -> Iterator[Process]:
     """Read all processes of the host from /proc (see proc(5))."""
     for name in os.listdir("/proc"):
         if name.isdigit():
@@ -48,14 +48,14 @@ def processes() -> Iterator[Process]:
                     pid=int(name),
                     parent=int(fields[1]),
                     session=int(fields[3]),
-                    is_zombie=fields[0] in _ENDED,
+                    is_zombie=fields[0] in _ZOMBIE_STATES,
                     user_ticks=int(fields[11]) + int(fields[13]),
                     system_ticks=int(fields[12]) + int(fields[14]),
                     resident_pages=int(fields[21]),
                 )
 
 
-def members(*leaders: int) -> set[int]:
+def find_members(*leaders: int) -> set[int]:
     """Return the pids of the live processes in the sessions of `leaders`, and of all their descendants.
 
     The host's processes are listed only once, however many sessions there are, and only the members' files are read.
@@ -66,19 +66,19 @@ def members(*leaders: int) -> set[int]:
         with suppress(OSError):
             if os.getsid(pid) in sessions:
                 session_members.add(pid)
-    return {pid for pid in session_members | descendants(*session_members) if is_alive(pid)}
+    return {pid for pid in session_members | find_descendants(*session_members) if is_alive(pid)}
 
 
 def is_alive(pid: int) -> bool:
     """Check that a process is neither a zombie nor gone."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
-            return file.read().rpartition(b")")[2].split()[0] not in _ENDED
+            return file.read().rpartition(b")")[2].split()[0] not in _ZOMBIE_STATES
     except OSError:
         return False
 
 
-def descendants(*pids: int) -> set[int]:
+def find_descendants(*pids: int) -> set[int]:
     """Return the pids of all descendants of `pids`, without reading every process of the host.
 
     A descendant whose parent has exited is not found.
@@ -96,12 +96,12 @@ def descendants(*pids: int) -> set[int]:
     return known
 
 
-def _families(leaders: Iterable[int]) -> dict[int, list[Process]]:
+def _read_members_by_leader(leaders: Iterable[int]) -> dict[int, list[Process]]:
     """Return the live members of each leader's session. The host's processes are read only once for all of them."""
     sessions: defaultdict[int, list[Process]] = defaultdict(list)
     children: defaultdict[int, list[Process]] = defaultdict(list)
     all_processes: dict[int, Process] = {}
-    for process in processes():
+    for process in read_processes():
         all_processes[process.pid] = process
         sessions[process.session].append(process)
         children[process.parent].append(process)
@@ -169,13 +169,13 @@ def kill_tree(pid: int) -> None:
     That misses orphans. Call `kill_all` for the rest of the session once the process has exited.
     """
     # Kill the top process first, so that it cannot react to the death of the others and report that.
-    _kill((pid, *descendants(pid)))
+    _kill((pid, *find_descendants(pid)))
 
 
 def kill_all(*leaders: int) -> None:
     """Send SIGKILL to all members of the sessions of `leaders`, including those that are forked meanwhile."""
-    for _ in range(_PASSES):
-        alive = members(*leaders)
+    for _ in range(_KILL_PASSES):
+        alive = find_members(*leaders)
         if not alive:
             return
         _kill(alive)
@@ -194,7 +194,7 @@ class Usage:
     resident_bytes: int
 
 
-def usages(leaders: Iterable[int]) -> dict[int, Usage]:
+def measure_sessions(leaders: Iterable[int]) -> dict[int, Usage]:
     """Return the CPU time and memory used by each leader's session, including the CPU time of exited children.
 
     Sessions without members are left out. This reads every process of the host, so do not call it on the event loop.
@@ -202,7 +202,7 @@ def usages(leaders: Iterable[int]) -> dict[int, Usage]:
     """
     ticks_per_second, page_size = os.sysconf("SC_CLK_TCK"), os.sysconf("SC_PAGE_SIZE")
     usage_by_leader: dict[int, Usage] = {}
-    for leader, family in _families(leaders).items():
+    for leader, family in _read_members_by_leader(leaders).items():
         if family:
             usage_by_leader[leader] = Usage(
                 user_seconds=sum(process.user_ticks for process in family) / ticks_per_second,

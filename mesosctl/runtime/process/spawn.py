@@ -93,40 +93,40 @@ _PR_SET_PDEATHSIG = 1
 _HIGHEST_PRIORITY = -20
 
 
-def enter(preparation: Preparation) -> None:
+def apply_preparation(preparation: Preparation) -> None:
     """Isolate the current process as `preparation` describes. Raises OSError and ValueError.
 
     With a PID namespace, the call returns only in a grandchild. The original process waits for that grandchild, and
     then exits with its status.
     """
     for group in dict.fromkeys(preparation.cgroups):
-        _join(group)
+        _join_cgroup(group)
 
     if preparation.mounts or preparation.pid_namespace:
         _unshare(_CLONE_NEWNS | (_CLONE_NEWPID if preparation.pid_namespace else 0))
         # Later mounts of the host become visible here, but mounts made here do not reach the host.
         _mount(None, "/", _MS_REC | _MS_SLAVE)
         for mount in preparation.mounts:
-            bind(mount)
+            bind_mount(mount)
     if preparation.pid_namespace:
-        _become_second()
+        _fork_into_pid_namespace()
 
     for which, soft, hard in preparation.rlimits:
         resource.setrlimit(which, (soft, hard))
     if preparation.no_new_privileges:
         forgo_new_privileges()
     if preparation.runs_first:
-        _run_first()
+        _raise_priority()
 
 
-def _run_first() -> None:
+def _raise_priority() -> None:
     """Give this process the highest CPU priority, which its children do not inherit."""
     with suppress(OSError):  # this needs CAP_SYS_NICE
         os.sched_setscheduler(0, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))
         os.setpriority(os.PRIO_PROCESS, 0, _HIGHEST_PRIORITY)
 
 
-def _join(group: str) -> None:
+def _join_cgroup(group: str) -> None:
     """Move this process, which has one thread, into a control group."""
     try:
         # With cgroup v1, `tasks` moves one thread. That avoids a global lock, which takes milliseconds to get.
@@ -144,7 +144,7 @@ def may_unshare() -> bool:
 
 def may_join(group: str) -> bool:
     """Check whether processes can move into a control group. Being able to create it does not prove that."""
-    return _works_in_child(lambda: _join(group))
+    return _works_in_child(lambda: _join_cgroup(group))
 
 
 def _works_in_child(attempt: Callable[[], None]) -> bool:
@@ -159,13 +159,13 @@ def _works_in_child(attempt: Callable[[], None]) -> bool:
     return os.waitpid(pid, 0)[1] == 0
 
 
-def bind(mount: Mount) -> None:
+def bind_mount(mount: Mount) -> None:
     _mount(mount.source, mount.target, _MS_BIND | _MS_REC)
     if mount.read_only:
         _mount(None, mount.target, _MS_BIND | _MS_REMOUNT | _MS_RDONLY)
 
 
-def _become_second() -> None:
+def _fork_into_pid_namespace() -> None:
     """Fork twice into the new PID namespace, and return only in the second child.
 
     The first child is the namespace's init process. It mounts /proc, reaps orphans, and exits when the second child
@@ -173,7 +173,7 @@ def _become_second() -> None:
     """
     init_pid = os.fork()
     if init_pid:
-        _end_as(os.waitpid(init_pid, 0)[1])
+        _exit_with_status(os.waitpid(init_pid, 0)[1])
 
     _die_with_parent()
     _mount("proc", "/proc", _MS_NOSUID | _MS_NODEV | _MS_NOEXEC, kind="proc")
@@ -190,7 +190,7 @@ def _become_second() -> None:
                 os._exit(code if code >= 0 else 128 - code)
 
 
-def _end_as(status: int) -> None:
+def _exit_with_status(status: int) -> None:
     """End this process in the way that the wait status describes: with the same exit code, or by the same signal."""
     code = os.waitstatus_to_exitcode(status)
     if code < 0:

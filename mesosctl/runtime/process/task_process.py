@@ -20,9 +20,9 @@ import termios
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 
-from mesosctl.runtime.process.exits import exit_of
-from mesosctl.runtime.process.processes import adopt_orphans, children_of_self, descendants, signal_all
-from mesosctl.runtime.process.user import identity
+from mesosctl.runtime.process.exits import watch_exit
+from mesosctl.runtime.process.processes import adopt_orphans, children_of_self, find_descendants, signal_all
+from mesosctl.runtime.process.user import build_user_arguments
 from mesosctl.runtime.protocol.containers import CommandInfo, Environment, TTYInfo
 from mesosctl.runtime.protocol.tasks import TaskInfo
 from mesosctl.runtime.secret_values import secret_data
@@ -43,13 +43,13 @@ class TaskProcess:
         self._exited = exited
         self._pid: int | None = None
         self._terminal: Terminal | None = None
-        self._checks: set[int] = set()
-        self._adopts = False
+        self._check_pids: set[int] = set()
+        self._is_subreaper = False
         self._is_stopping = False
         """True between SIGTERM and SIGKILL. In this grace period, the other processes may outlive the command."""
         self._status: int | None = None
         """The command's wait status, from its exit until the task's other processes are gone too."""
-        self._patience: asyncio.TimerHandle | None = None
+        self._kill_timeout: asyncio.TimerHandle | None = None
 
     def adopt_orphans(self) -> None:
         """Become a subreaper, and count all descendants of this process as the task's. Raises OSError.
@@ -62,12 +62,12 @@ class TaskProcess:
         signals, writer = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         signal.set_wakeup_fd(writer, warn_on_full_buffer=False)
         signal.signal(signal.SIGCHLD, _wake_up)
-        asyncio.get_running_loop().add_reader(signals, self._child_ended, signals)
-        self._adopts = True
+        asyncio.get_running_loop().add_reader(signals, self._on_sigchld, signals)
+        self._is_subreaper = True
 
-    def _child_ended(self, signals: int) -> None:
+    def _on_sigchld(self, signals: int) -> None:
         os.read(signals, _CHUNK_BYTES)
-        self._settle()
+        self._reap_and_finish()
 
     def start(self, task: TaskInfo) -> None:
         """Start the task's command. Raises OSError, ValueError or LookupError."""
@@ -76,15 +76,15 @@ class TaskProcess:
 
         # Commands of checks also see the task's environment.
         self._environment = with_environment({**self._environment, **role_environment(task)}, task.command.environment)
-        _show_proxy(self._environment)
+        _expose_proxy_settings(self._environment)
 
         tty = task.container.tty_info if task.container else None
         if tty:
             self._terminal = Terminal(tty, self._user)
         pid = self._pid = self._spawn(task.command, self._terminal)
         if self._terminal:
-            self._terminal.started()
-        exit_of(pid).add_done_callback(lambda _: self._ended(pid))
+            self._terminal.start_copying()
+        watch_exit(pid).add_done_callback(lambda _: self._on_command_exit(pid))
 
     async def run(self, command: CommandInfo) -> int:
         """Run a check's command next to the task, and return its exit code, or 128 plus the signal that killed it.
@@ -92,21 +92,21 @@ class TaskProcess:
         If this is cancelled, the command's process group is killed. Raises OSError, ValueError or LookupError.
         """
         pid = self._spawn(command)
-        self._checks.add(pid)
+        self._check_pids.add(pid)
         try:
-            await exit_of(pid)
+            await watch_exit(pid)
         finally:
             signal_all(pid, (), signal.SIGKILL)
             _, status = os.waitpid(pid, 0)
-            self._checks.discard(pid)
+            self._check_pids.discard(pid)
         code = os.waitstatus_to_exitcode(status)
         return code if code >= 0 else 128 - code
 
     def signal(self, number: int) -> None:
         """Signal all processes of the task."""
         self._is_stopping = number != signal.SIGKILL
-        signal_all(self._pid, descendants(os.getpid()) if self._adopts else (), number)
-        self._settle()
+        signal_all(self._pid, find_descendants(os.getpid()) if self._is_subreaper else (), number)
+        self._reap_and_finish()
 
     def _spawn(self, command: CommandInfo, terminal: Terminal | None = None) -> int:
         """Start a command as the task's user, in a new process group, and return its pid.
@@ -115,10 +115,10 @@ class TaskProcess:
         """
         executable, arguments = command_line(command)
         environment = with_environment(self._environment, command.environment)
-        user_arguments = identity(self._user)
+        user_arguments = build_user_arguments(self._user)
 
         if terminal:
-            executable, arguments = in_session(executable, arguments)
+            executable, arguments = wrap_in_setsid(executable, arguments)
         elif not user_arguments and "/" in executable:
             # Popen would do the same, but with four times the CPU time.
             return os.posix_spawn(
@@ -139,32 +139,34 @@ class TaskProcess:
         process.returncode = 0
         return process.pid
 
-    def _ended(self, pid: int) -> None:
+    def _on_command_exit(self, pid: int) -> None:
         if not self._is_stopping:
             # Kill what the command left in its process group. Do it before reaping, while the pid cannot be reused.
             signal_all(pid, (), signal.SIGKILL)
         self._pid = None
         _, self._status = os.waitpid(pid, 0)
-        self._settle()
+        self._reap_and_finish()
 
-    def _settle(self) -> None:
+    def _reap_and_finish(self) -> None:
         """Reap the orphans that have exited, and finish the task once the command and all orphans are gone.
 
         Orphans that outlive the command are killed, except during a grace period.
         """
-        orphans = self._living_orphans()
+        orphans = self._reap_orphans()
         if self._status is None:
             return
         if not orphans:
             self._finish()
         elif not self._is_stopping:
-            signal_all(None, descendants(os.getpid()), signal.SIGKILL)
-            self._patience = self._patience or asyncio.get_running_loop().call_later(_KILL_SECONDS, self._finish)
+            signal_all(None, find_descendants(os.getpid()), signal.SIGKILL)
+            self._kill_timeout = self._kill_timeout or asyncio.get_running_loop().call_later(
+                _KILL_SECONDS, self._finish
+            )
 
-    def _living_orphans(self) -> set[int]:
+    def _reap_orphans(self) -> set[int]:
         """Reap the adopted processes that have exited, and return the pids of those that are still running."""
-        while self._adopts:
-            orphans = children_of_self() - self._checks - {self._pid or 0}
+        while self._is_subreaper:
+            orphans = children_of_self() - self._check_pids - {self._pid or 0}
             # A process that has exited since the listing may have left children, so list again after reaping any.
             if not [pid for pid in orphans if os.waitpid(pid, os.WNOHANG)[0]]:
                 return orphans
@@ -191,7 +193,7 @@ def open_terminal(tty: TTYInfo, user: str | None) -> tuple[int, int]:
 
     Return two descriptors: the master side for the caller, and the slave side for the task's processes.
     """
-    owner = identity(user).get("user")
+    owner = build_user_arguments(user).get("user")
     master, slave = pty.openpty()
     set_size(master, tty)
     if owner is not None:
@@ -207,7 +209,7 @@ def set_size(descriptor: int, tty: TTYInfo) -> None:
         fcntl.ioctl(descriptor, termios.TIOCSWINSZ, size)
 
 
-def in_session(executable: str, arguments: list[str]) -> tuple[str, list[str]]:
+def wrap_in_setsid(executable: str, arguments: list[str]) -> tuple[str, list[str]]:
     """Wrap a command so that it runs in a new session, with its standard input as the controlling terminal."""
     return "setsid", ["setsid", "--ctty", executable, *arguments[1:]]
 
@@ -221,18 +223,18 @@ class Terminal:
         """`end` is the descriptor that the task gets. `start_copying` closes the executor's copy of it."""
         os.set_blocking(self._ours, False)
 
-    def started(self) -> None:
+    def start_copying(self) -> None:
         os.close(self.end)
-        asyncio.get_running_loop().add_reader(self._ours, self._pass_on)
+        asyncio.get_running_loop().add_reader(self._ours, self._copy_output)
 
     def close(self) -> None:
         """Copy the remaining output and close the terminal. Call this once the task's processes are gone."""
-        while self._pass_on():
+        while self._copy_output():
             pass
         asyncio.get_running_loop().remove_reader(self._ours)
         os.close(self._ours)
 
-    def _pass_on(self) -> bool:
+    def _copy_output(self) -> bool:
         """Copy one chunk of output, and return whether there was any."""
         try:
             data = os.read(self._ours, _CHUNK_BYTES)
@@ -259,7 +261,7 @@ def command_line(command: CommandInfo) -> tuple[str, list[str]]:
     return command.value, list(command.arguments) or [command.value]
 
 
-def _show_proxy(environment: Mapping[str, str]) -> None:
+def _expose_proxy_settings(environment: Mapping[str, str]) -> None:
     """Write the task's proxy variables to an anonymous file (memfd) of this process, for `mesosctl doctor` to read.
 
     The task's own environment in /proc is not reliable, because servers such as Redis and nginx overwrite it.

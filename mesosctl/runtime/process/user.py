@@ -18,7 +18,7 @@ class Ids(NamedTuple):
 ROOT = Ids(0, 0)
 
 
-def account(user: str) -> pwd.struct_passwd:
+def look_up_account(user: str) -> pwd.struct_passwd:
     """Look up a user. Raises LookupError."""
     try:
         return pwd.getpwnam(user)
@@ -28,13 +28,13 @@ def account(user: str) -> pwd.struct_passwd:
 
 def ids_of(user: str) -> Ids:
     """Return a user's uid and gid. Raises LookupError."""
-    entry = account(user)
+    entry = look_up_account(user)
     return Ids(entry.pw_uid, entry.pw_gid)
 
 
 def has_account(user: str) -> bool:
     try:
-        account(user)
+        look_up_account(user)
     except LookupError:
         return False
     return True
@@ -46,29 +46,29 @@ def user_variables(user: str | None, sandbox: str) -> dict[str, str]:
     If the home directory does not exist, the sandbox is used instead. Raises LookupError.
     """
     try:
-        entry = pwd.getpwuid(os.geteuid()) if user is None else account(user)
+        entry = pwd.getpwuid(os.geteuid()) if user is None else look_up_account(user)
     except KeyError:  # the agent's own uid has no entry in /etc/passwd
         return {"HOME": sandbox}
     home = entry.pw_dir if os.path.isdir(entry.pw_dir) else sandbox
     return {"HOME": home, "USER": entry.pw_name, "LOGNAME": entry.pw_name}
 
 
-def identity(user: str | None) -> dict[str, Any]:
+def build_user_arguments(user: str | None) -> dict[str, Any]:
     """Return the keyword arguments that make Popen switch to a user. Raises LookupError.
 
     The result is empty if `user` is None or is already this process's user.
     """
     if user is None:
         return {}
-    entry = account(user)
+    entry = look_up_account(user)
     if entry.pw_uid == os.geteuid():
         return {}
     return {"user": entry.pw_uid, "group": entry.pw_gid, "extra_groups": os.getgrouplist(user, entry.pw_gid)}
 
 
-def become(user: str | None) -> None:
+def become_user(user: str | None) -> None:
     """Switch this process permanently to a user. Raises OSError and LookupError."""
-    if ids := identity(user):
+    if ids := build_user_arguments(user):
         os.setgroups(ids["extra_groups"])
         os.setgid(ids["group"])
         os.setuid(ids["user"])

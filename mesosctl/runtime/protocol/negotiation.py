@@ -33,7 +33,7 @@ def request_media(content_type: str | None) -> MediaType:
 
     As in Mesos, a media type with parameters (`; charset=…`) is unsupported.
     """
-    return _content(content_type, (JSON, PROTOBUF))
+    return _parse_content_type(content_type, (JSON, PROTOBUF))
 
 
 def response_media(accept: str | None) -> MediaType:
@@ -51,12 +51,12 @@ def agent_media(
 
     Raises Refusal (400, 406 or 415).
     """
-    content = _content(content_type, (JSON, PROTOBUF, RECORDIO))
+    content = _parse_content_type(content_type, (JSON, PROTOBUF, RECORDIO))
     message_content = None
     if content is RECORDIO:
         if message_content_type is None:
             raise Refusal(400, "Expecting 'Message-Content-Type' to be set for streaming requests")
-        message_content = _one_of(message_content_type, "Message-Content-Type", (JSON, PROTOBUF))
+        message_content = _match_media_type(message_content_type, "Message-Content-Type", (JSON, PROTOBUF))
     elif message_content_type is not None:
         raise Refusal(415, "Expecting 'Message-Content-Type' to be not set for non-streaming requests")
 
@@ -84,7 +84,7 @@ def accepts(header: str | None, media_type: MediaType) -> bool:
     ranges: dict[str, float] = {}
     for item in header.split(","):
         name, *parameters = (part.strip().lower() for part in item.split(";"))
-        ranges.setdefault(name, _quality(parameters))
+        ranges.setdefault(name, _parse_quality(parameters))
 
     family = media_type.value.partition("/")[0]
     for candidate in (media_type.value, f"{family}/*", "*/*"):
@@ -93,7 +93,7 @@ def accepts(header: str | None, media_type: MediaType) -> bool:
     return False
 
 
-def _quality(parameters: list[str]) -> float:
+def _parse_quality(parameters: list[str]) -> float:
     """Return the `q` among the parameters of a media range, 1 if there is none, 0 if it is not a number."""
     for parameter in parameters:
         name, _, value = parameter.partition("=")
@@ -105,13 +105,13 @@ def _quality(parameters: list[str]) -> float:
     return 1
 
 
-def _content(content_type: str | None, allowed: tuple[MediaType, ...]) -> MediaType:
+def _parse_content_type(content_type: str | None, allowed: tuple[MediaType, ...]) -> MediaType:
     if content_type is None:
         raise Refusal(400, "Expecting 'Content-Type' to be present")
-    return _one_of(content_type, "Content-Type", allowed)
+    return _match_media_type(content_type, "Content-Type", allowed)
 
 
-def _one_of(value: str, header: str, allowed: tuple[MediaType, ...]) -> MediaType:
+def _match_media_type(value: str, header: str, allowed: tuple[MediaType, ...]) -> MediaType:
     for media_type in allowed:
         if value == media_type.value:
             return media_type

@@ -36,8 +36,8 @@ def to_protobuf(message: WireMessage) -> bytes:
     """
     values = msgspec.to_builtins(message, builtin_types=(bytes,))
     if _has_map(type(message)):
-        values = _with_entries(type(message), values)
-    encoded: bytes = _binding(type(message))(**values).SerializeToString()
+        values = _convert_maps_to_entries(type(message), values)
+    encoded: bytes = _build_protobuf_class(type(message))(**values).SerializeToString()
     return encoded
 
 
@@ -48,34 +48,34 @@ def from_protobuf(message: type[M], data: bytes) -> M:
     UTF-8.
     """
     try:
-        parsed = _binding(message).FromString(data)
-        return cast(M, _reader(message)(parsed))
+        parsed = _build_protobuf_class(message).FromString(data)
+        return cast(M, _make_reader(message)(parsed))
     except (ParseError, TypeError):  # TypeError: a required field is missing, or a text is not Unicode
         raise DecodeError(f"Failed to parse body into {message.__name__} protobuf") from None
 
 
 def prepare(message: type[WireMessage]) -> None:
     """Generate and cache the protobuf class and the reader for a message class, so that its first use is not slow."""
-    _binding(message)
-    _reader(message)
-    _map_paths(message)
+    _build_protobuf_class(message)
+    _make_reader(message)
+    _find_fields_with_maps(message)
 
 
 @cache
-def _binding(root: type[WireMessage]) -> Any:
+def _build_protobuf_class(root: type[WireMessage]) -> Any:
     """Return the protobuf library's class for the message `root`. Generating it takes some milliseconds, once."""
-    messages = _reachable(root)
+    messages = _list_reachable_messages(root)
     names = {message: f"M{index}" for index, message in enumerate(messages)}
     file = descriptor_pb2.FileDescriptorProto(name="mesosctl.proto", package="mesosctl", syntax="proto2")
     for message in messages:
-        _describe(file.message_type.add(name=names[message]), message, names)
+        _fill_descriptor(file.message_type.add(name=names[message]), message, names)
 
     pool = descriptor_pool.DescriptorPool()
     pool.Add(file)
     return message_factory.GetMessageClass(pool.FindMessageTypeByName(f"mesosctl.{names[root]}"))
 
 
-def _describe(
+def _fill_descriptor(
     proto: descriptor_pb2.DescriptorProto, message: type[WireMessage], names: dict[type[WireMessage], str]
 ) -> None:
     """Add the fields of a message class to its protobuf descriptor `proto`.
@@ -106,7 +106,7 @@ def _describe(
             field_proto.type = _FieldProto.Type.Value(f"TYPE_{field.kind.upper()}")
 
 
-def _reachable(root: type[WireMessage]) -> list[type[WireMessage]]:
+def _list_reachable_messages(root: type[WireMessage]) -> list[type[WireMessage]]:
     """Return `root` and all message classes that its fields refer to, directly or indirectly."""
     reached = [root]
     # The list grows during the loop. The dict removes duplicates and keeps their order.
@@ -118,22 +118,22 @@ def _reachable(root: type[WireMessage]) -> list[type[WireMessage]]:
 @cache
 def _has_map(message: type[WireMessage]) -> bool:
     """Return whether the message, or any message inside it, has a map field."""
-    return any(field.label == "map" for reached in _reachable(message) for field in fields(reached))
+    return any(field.label == "map" for reached in _list_reachable_messages(message) for field in fields(reached))
 
 
 @cache
-def _map_paths(message: type[WireMessage]) -> dict[str, Field]:
+def _find_fields_with_maps(message: type[WireMessage]) -> dict[str, Field]:
     """Return the fields of `message` that are maps or contain one, by name."""
     return {f.name: f for f in fields(message) if f.label == "map" or (f.kind == "message" and _has_map(f.type))}
 
 
-def _with_entries(message: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]:
+def _convert_maps_to_entries(message: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]:
     """Return a message's values with each map, at any depth, turned into a list of entries with `key` and `value`.
 
     That is the form in which protobuf encodes a map. If there are no maps, `values` itself is returned.
     """
     changed: dict[str, Any] = {}
-    for name, field in _map_paths(message).items():
+    for name, field in _find_fields_with_maps(message).items():
         value = values.get(name)
         if not value:
             continue
@@ -141,21 +141,21 @@ def _with_entries(message: type[WireMessage], values: dict[str, Any]) -> dict[st
         if field.label == "map":
             values_have_maps = field.kind == "message" and _has_map(field.type)
             changed[name] = [
-                {"key": key, "value": _with_entries(field.type, item) if values_have_maps else item}
+                {"key": key, "value": _convert_maps_to_entries(field.type, item) if values_have_maps else item}
                 for key, item in value.items()
             ]
         elif field.label == "repeated":
-            changed[name] = [_with_entries(field.type, item) for item in value]
+            changed[name] = [_convert_maps_to_entries(field.type, item) for item in value]
         else:
-            changed[name] = _with_entries(field.type, value)
+            changed[name] = _convert_maps_to_entries(field.type, value)
 
     return {**values, **changed} if changed else values
 
 
 @cache
-def _reader(message: type[WireMessage]) -> Callable[[Any], WireMessage]:
+def _make_reader(message: type[WireMessage]) -> Callable[[Any], WireMessage]:
     """Return a function that converts a message parsed by the protobuf library into our struct."""
-    converters = {f.number: (f.name, _converter(f)) for f in fields(message)}
+    converters = {f.number: (f.name, _make_field_converter(f)) for f in fields(message)}
 
     def read(parsed: Any) -> WireMessage:
         values = {}
@@ -167,19 +167,19 @@ def _reader(message: type[WireMessage]) -> Callable[[Any], WireMessage]:
     return read
 
 
-def _converter(field: Field) -> Callable[[Any], Any] | None:
+def _make_field_converter(field: Field) -> Callable[[Any], Any] | None:
     """Return a function that converts a parsed field's value to our representation, or None if none is needed."""
-    convert_item = _single(field)
+    convert_item = _make_item_converter(field)
     if field.label == "repeated":
         return (lambda values: tuple(map(convert_item, values))) if convert_item else tuple
     if field.label == "map":
         return lambda entries: {
-            _text(entry.key): convert_item(entry.value) if convert_item else entry.value for entry in entries
+            _require_unicode(entry.key): convert_item(entry.value) if convert_item else entry.value for entry in entries
         }
     return convert_item
 
 
-def _single(field: Field) -> Callable[[Any], Any] | None:
+def _make_item_converter(field: Field) -> Callable[[Any], Any] | None:
     """Return a function that converts a single value of the field's type, or None if none is needed."""
     if field.kind == "enum":
         members: dict[int, WireEnum] = {member.number: member for member in field.type}
@@ -189,13 +189,13 @@ def _single(field: Field) -> Callable[[Any], Any] | None:
 
         def read_inner(parsed: Any) -> WireMessage:
             # The reader is looked up only now, because a message may contain itself, which would recurse forever.
-            return _reader(inner)(parsed)
+            return _make_reader(inner)(parsed)
 
         return read_inner
-    return _text if field.kind == "string" else None
+    return _require_unicode if field.kind == "string" else None
 
 
-def _text(value: str | bytes) -> str:
+def _require_unicode(value: str | bytes) -> str:
     # For invalid UTF-8 the protobuf library returns bytes, which could not be written as JSON later.
     if isinstance(value, bytes):
         raise TypeError("not Unicode")

@@ -47,23 +47,23 @@ def from_json(message: type[M], body: bytes) -> M:
 
 def parse(body: bytes) -> Any:
     """Parse JSON into plain Python values. Raise DecodeError if it is malformed."""
-    return _parse(body.decode("utf-8", "replace"))
+    return _parse_text(body.decode("utf-8", "replace"))
 
 
 def from_value(message: type[M], value: object) -> M:
     """Convert JSON that is already parsed into a message of the given class. Raise DecodeError if it does not fit."""
     if not isinstance(value, dict):
         raise DecodeError("Expecting a JSON object")
-    draft = _draft(message, value)
-    if missing := list(_missing(message, draft, "")):
+    draft = _make_draft(message, value)
+    if missing := list(_find_missing_fields(message, draft, "")):
         raise DecodeError(f"Missing required fields: {', '.join(missing)}")
-    return _build(message, draft)
+    return _build_message(message, draft)
 
 
-def _parse(text: str) -> Any:
+def _parse_text(text: str) -> Any:
     """Parse JSON, and raise DecodeError with Mesos' wording if it is malformed."""
     try:
-        value = json.loads(text, parse_constant=_refuse)
+        value = json.loads(text, parse_constant=_refuse_constant)
         if _SURROGATE.search(text):
             # Encoding fails if a surrogate has no partner.
             json.dumps(value, ensure_ascii=False).encode()
@@ -77,12 +77,12 @@ def _parse(text: str) -> Any:
         raise DecodeError("syntax error at line 1 near: ") from None
 
 
-def _refuse(constant: str) -> NoReturn:
+def _refuse_constant(constant: str) -> NoReturn:
     """Refuse `NaN` and `Infinity`, which Python's parser would accept although they are not JSON."""
     raise ValueError(constant)
 
 
-def _draft(message: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]:
+def _make_draft(message: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]:
     """Return the converted values of a message's fields, by name. Unknown fields are ignored.
 
     A nested message becomes a dict of the same kind.
@@ -92,10 +92,10 @@ def _draft(message: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]
     for name in sorted(values.keys() & fields_by_name.keys()):
         field = fields_by_name[name]
         if field.label == "map":
-            draft[name] = _map(field, values[name])
+            draft[name] = _convert_map(field, values[name])
             continue
 
-        converted = list(_values(field, values[name]))
+        converted = list(_convert_values(field, values[name]))
         if field.label == "repeated":
             draft[name] = converted
         elif converted:
@@ -103,17 +103,17 @@ def _draft(message: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]
     return draft
 
 
-def _map(field: Field, value: Any) -> dict[str, Any]:
+def _convert_map(field: Field, value: Any) -> dict[str, Any]:
     """Convert the JSON object of a map field. Entries whose value is null are dropped."""
     if value is None:
         return {}
     if not isinstance(value, dict):
-        raise DecodeError(f"Not expecting a JSON {_json_type(value)} for field '{field.name}'")
+        raise DecodeError(f"Not expecting a JSON {_name_json_type(value)} for field '{field.name}'")
     value_field = Field("value", 2, "optional", field.kind, field.type)
-    return {key: converted for key in sorted(value) for converted in _values(value_field, value[key])}
+    return {key: converted for key in sorted(value) for converted in _convert_values(value_field, value[key])}
 
 
-def _values(field: Field, value: Any) -> Iterator[Any]:
+def _convert_values(field: Field, value: Any) -> Iterator[Any]:
     """Yield the converted values that one JSON value gives a field: none for null, and several for an array.
 
     An unknown enum value yields nothing, unless the field is required. Raise DecodeError if the JSON type does not fit
@@ -126,34 +126,34 @@ def _values(field: Field, value: Any) -> Iterator[Any]:
         if field.label != "repeated":
             raise DecodeError(f"Not expecting a JSON array for field '{field.name}'")
         for item in value:
-            yield from _values(field, item)
+            yield from _convert_values(field, item)
     elif field.kind == "message" and isinstance(value, dict):
-        yield _draft(field.type, value)
+        yield _make_draft(field.type, value)
     elif field.kind == "string" and isinstance(value, str):
         yield value
     elif field.kind == "bytes" and isinstance(value, str):
-        yield _bytes(field, value)
+        yield _decode_base64(field, value)
     elif field.kind == "enum" and isinstance(value, str):
         if value in field.type.__members__:
             yield field.type[value]
         elif field.label == "required":
             raise DecodeError(f"Failed to find enum for '{value}'")
     elif field.kind == "bool":
-        yield _bool(field, value)
+        yield _convert_bool(field, value)
     elif field.kind == "double" or field.kind in _RANGES:
-        yield _number(field, value)
+        yield _convert_number(field, value)
     else:
-        raise DecodeError(f"Not expecting a JSON {_json_type(value)} for field '{field.name}'")
+        raise DecodeError(f"Not expecting a JSON {_name_json_type(value)} for field '{field.name}'")
 
 
-def _json_type(value: Any) -> str:
+def _name_json_type(value: Any) -> str:
     if isinstance(value, bool):
         return "boolean"
     names: dict[type, str] = {dict: "object", list: "array", str: "string"}
     return names.get(type(value), "number")
 
 
-def _bytes(field: Field, text: str) -> bytes:
+def _decode_base64(field: Field, text: str) -> bytes:
     """Decode base64, ignoring whitespace, missing padding, and everything after the first `=`."""
     digits = "".join(text.split()).split("=", 1)[0]
     if invalid_digit := next((digit for digit in digits if digit not in _BASE64), None):
@@ -165,14 +165,14 @@ def _bytes(field: Field, text: str) -> bytes:
     return base64.b64decode(digits + "=" * (-len(digits) % 4))
 
 
-def _bool(field: Field, value: Any) -> bool:
+def _convert_bool(field: Field, value: Any) -> bool:
     parsed = _unquote(field, value, "boolean")
     if not isinstance(parsed, bool):
-        raise DecodeError(f"Not expecting a JSON {_json_type(value)} for field '{field.name}'")
+        raise DecodeError(f"Not expecting a JSON {_name_json_type(value)} for field '{field.name}'")
     return parsed
 
 
-def _number(field: Field, value: Any) -> int | float:
+def _convert_number(field: Field, value: Any) -> int | float:
     """Return the value for a numeric field, from a JSON number or from a string that contains one.
 
     A fraction is truncated for an integer field. Raise DecodeError if the number is out of the field's range.
@@ -182,7 +182,7 @@ def _number(field: Field, value: Any) -> int | float:
 
     number = _unquote(field, value, "number")
     if isinstance(number, bool) or not isinstance(number, int | float):
-        raise DecodeError(f"Not expecting a JSON {_json_type(value)} for field '{field.name}'")
+        raise DecodeError(f"Not expecting a JSON {_name_json_type(value)} for field '{field.name}'")
 
     try:
         if field.kind == "double":
@@ -200,15 +200,15 @@ def _unquote(field: Field, value: Any, expected: str) -> Any:
     if not isinstance(value, str):
         return value
     try:
-        parsed = _parse(value)
-        if _json_type(parsed) != expected:
+        parsed = _parse_text(value)
+        if _name_json_type(parsed) != expected:
             raise DecodeError("Unexpected JSON type parsed")
     except DecodeError as error:
         raise DecodeError(f"Failed to parse '{value}' as a JSON {expected} for field '{field.name}': {error}") from None
     return parsed
 
 
-def _missing(message: type[WireMessage], draft: dict[str, Any], path: str) -> Iterator[str]:
+def _find_missing_fields(message: type[WireMessage], draft: dict[str, Any], path: str) -> Iterator[str]:
     """Yield the path of each required field that a draft lacks: first its own, then those of nested messages."""
     for field in fields(message):
         if field.label == "required" and field.name not in draft:
@@ -220,28 +220,28 @@ def _missing(message: type[WireMessage], draft: dict[str, Any], path: str) -> It
         value = draft[field.name]
         if field.label == "map":
             for index, item in enumerate(value.values()):
-                yield from _missing(field.type, item, f"{path}{field.name}[{index}].value.")
+                yield from _find_missing_fields(field.type, item, f"{path}{field.name}[{index}].value.")
         elif field.label == "repeated":
             for index, item in enumerate(value):
-                yield from _missing(field.type, item, f"{path}{field.name}[{index}].")
+                yield from _find_missing_fields(field.type, item, f"{path}{field.name}[{index}].")
         else:
-            yield from _missing(field.type, value, f"{path}{field.name}.")
+            yield from _find_missing_fields(field.type, value, f"{path}{field.name}.")
 
 
-def _build(message: type[M], draft: dict[str, Any]) -> M:
+def _build_message(message: type[M], draft: dict[str, Any]) -> M:
     """Create the message's struct, and those nested in it, from a complete draft."""
     values: dict[str, Any] = {}
     for field in fields(message):
         if field.name in draft:
             value = draft[field.name]
             if field.label == "map":
-                values[field.name] = {key: _built(field, item) for key, item in value.items()}
+                values[field.name] = {key: _build_value(field, item) for key, item in value.items()}
             elif field.label == "repeated":
-                values[field.name] = tuple(_built(field, item) for item in value)
+                values[field.name] = tuple(_build_value(field, item) for item in value)
             else:
-                values[field.name] = _built(field, value)
+                values[field.name] = _build_value(field, value)
     return message(**values)
 
 
-def _built(field: Field, value: Any) -> Any:
-    return _build(field.type, value) if field.kind == "message" else value
+def _build_value(field: Field, value: Any) -> Any:
+    return _build_message(field.type, value) if field.kind == "message" else value

@@ -45,7 +45,7 @@ UInt64 = Annotated[int, msgspec.Meta(ge=0), "uint64"]
 Kind = Literal["message", "enum", "string", "bytes", "bool", "double", "int32", "int64", "uint32", "uint64"]
 Label = Literal["required", "optional", "repeated", "map"]
 
-_PLAIN: dict[Any, Kind] = {str: "string", bytes: "bytes", bool: "bool", float: "double"}
+_KIND_BY_TYPE: dict[Any, Kind] = {str: "string", bytes: "bytes", bool: "bool", float: "double"}
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(msgspec.field,))
@@ -91,15 +91,15 @@ def fields(message: type[WireMessage]) -> tuple[Field, ...]:
     """Return the fields of a message in the order of their definition."""
     hints = get_type_hints(message, include_extras=True)
     required = {f.name for f in msgspec.structs.fields(message) if f.required}
-    return tuple(_field(name, hints[name], name in required) for name in message.__struct_fields__)
+    return tuple(_parse_field(name, hints[name], name in required) for name in message.__struct_fields__)
 
 
 def head(number: int, length: int) -> bytes:
     """Return the bytes that precede an embedded message in protobuf: the field's tag, and the message's length."""
-    return _varint(number << 3 | 2) + _varint(length)
+    return _encode_varint(number << 3 | 2) + _encode_varint(length)
 
 
-def _varint(number: int) -> bytes:
+def _encode_varint(number: int) -> bytes:
     """Encode a number with seven bits in each byte, the lowest first. The eighth bit means that more bytes follow."""
     encoded = bytearray()
     while number > 0x7F:
@@ -108,7 +108,7 @@ def _varint(number: int) -> bytes:
     return bytes((*encoded, number))
 
 
-def _field(name: str, annotation: Any, required: bool) -> Field:
+def _parse_field(name: str, annotation: Any, required: bool) -> Field:
     """Return the description of a field, worked out from its annotation `Annotated[type, number]`."""
     value_type, *metadata, number = get_args(annotation)
     label: Label = "required" if required else "optional"
@@ -127,6 +127,6 @@ def _field(name: str, annotation: Any, required: bool) -> Field:
         value_type, *metadata = get_args(value_type)
     if metadata:
         return Field(name, number, label, metadata[-1])
-    if value_type in _PLAIN:
-        return Field(name, number, label, _PLAIN[value_type])
+    if value_type in _KIND_BY_TYPE:
+        return Field(name, number, label, _KIND_BY_TYPE[value_type])
     return Field(name, number, label, "enum" if issubclass(value_type, WireEnum) else "message", value_type)

@@ -5,10 +5,17 @@ Start with `Resources` in `algebra.py`, which can be added, subtracted and filte
 volumes, and `text.py` parses the agent's `--resources` flag.
 """
 
-from mesosctl.runtime.resources.algebra import Resources, counts, summary
+from mesosctl.runtime.resources.algebra import Resources, count_resources, summarize_resources
 from mesosctl.runtime.resources.amounts import Quantities, ResourcesError
 from mesosctl.runtime.resources.kinds import Form
-from mesosctl.runtime.resources.operations import Conversion, apply, conversions, covering, unclaimed, with_checkpointed
+from mesosctl.runtime.resources.operations import (
+    Conversion,
+    apply_checkpointed,
+    apply_conversions,
+    enlarge_to_cover,
+    list_conversions,
+    strip_claims,
+)
 from mesosctl.runtime.resources.roles import check_role
 
 __all__ = [
@@ -17,12 +24,12 @@ __all__ = [
     "Quantities",
     "Resources",
     "ResourcesError",
-    "apply",
+    "apply_checkpointed",
+    "apply_conversions",
     "check_role",
-    "conversions",
-    "counts",
-    "covering",
-    "summary",
-    "unclaimed",
-    "with_checkpointed",
+    "count_resources",
+    "enlarge_to_cover",
+    "list_conversions",
+    "strip_claims",
+    "summarize_resources",
 ]

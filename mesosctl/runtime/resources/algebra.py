@@ -29,7 +29,7 @@ class Resources:
         """The cached result of `summarize_resources`, because the same resources are shown again and again."""
 
     @classmethod
-    def of(cls, resources: Iterable[Resource]) -> Resources:
+    def from_messages(cls, resources: Iterable[Resource]) -> Resources:
         """Validate and add up `Resource` messages, whichever form their reservations are written in.
 
         Raise ResourcesError, naming the resource, if one is invalid.
@@ -37,13 +37,13 @@ class Resources:
         amounts: dict[ResourceKind, Amount] = {}
         for resource in resources:
             try:
-                validation.check(resource)
+                validation.check_resource(resource)
             except ResourcesError as error:
-                raise ResourcesError(f"Resource '{_printed(resource)}' is invalid: {error}") from None
-            kind, amount = kinds.split(resource)
+                raise ResourcesError(f"Resource '{_describe_resource(resource)}' is invalid: {error}") from None
+            kind, amount = kinds.split_resource(resource)
             if amount:
                 amounts[kind] = plus(amounts[kind], amount) if kind in amounts else amount
-        return _made(amounts)
+        return _wrap_amounts(amounts)
 
     @classmethod
     def total(cls, parts: Iterable[Resources]) -> Resources:
@@ -53,19 +53,19 @@ class Resources:
             for kind, amount in part.items():
                 subtotal = amounts.get(kind)
                 amounts[kind] = amount if subtotal is None else plus(subtotal, amount)
-        return _made(amounts)
+        return _wrap_amounts(amounts)
 
     @classmethod
     def parse(cls, flag: str, default_role: str = UNRESERVED) -> Resources:
         """Parse `cpus:4;mem:8192;ports:[31000-32000];disk(role):100`, or a JSON array. Raises ResourcesError."""
-        return cls.of(text.parse(flag, default_role))
+        return cls.from_messages(text.parse(flag, default_role))
 
-    def messages(self, form: Form = Form.REFINED) -> tuple[Resource, ...]:
+    def to_messages(self, form: Form = Form.REFINED) -> tuple[Resource, ...]:
         """Return the resources as `Resource` messages, with their reservations written in the given form.
 
         Raise ResourcesError if the form is SIMPLE and a reservation has several levels, which that form cannot express.
         """
-        return tuple(kinds.message(kind, amount, form) for kind, amount in self._amounts.items())
+        return tuple(kinds.make_message(kind, amount, form) for kind, amount in self._amounts.items())
 
     def items(self) -> ItemsView[ResourceKind, Amount]:
         return self._amounts.items()
@@ -88,7 +88,7 @@ class Resources:
         amounts = dict(self._amounts)
         for kind, amount in other._amounts.items():
             amounts[kind] = plus(amounts[kind], amount) if kind in amounts else amount
-        return _made(amounts)
+        return _wrap_amounts(amounts)
 
     def __sub__(self, other: Resources) -> Resources:
         """Subtract resources, ignoring those that are not present.
@@ -107,7 +107,7 @@ class Resources:
                 amounts[kind] = rest
             else:
                 del amounts[kind]
-        return _made(amounts)
+        return _wrap_amounts(amounts)
 
     def contains(self, other: Resources) -> bool:
         """Return whether all of `other` is included. An indivisible resource must have exactly the same amount."""
@@ -122,25 +122,25 @@ class Resources:
     # Selecting parts.
 
     def filter(self, predicate: Callable[[ResourceKind], bool]) -> Resources:
-        return _made({kind: amount for kind, amount in self._amounts.items() if predicate(kind)})
+        return _wrap_amounts({kind: amount for kind, amount in self._amounts.items() if predicate(kind)})
 
     def map(self, change: Callable[[ResourceKind, Amount], Amount]) -> Resources:
         """Return the resources with each amount replaced by `change(kind, amount)`. Empty amounts are dropped."""
         changed = ((kind, change(kind, amount)) for kind, amount in self._amounts.items())
-        return _made({kind: amount for kind, amount in changed if amount})
+        return _wrap_amounts({kind: amount for kind, amount in changed if amount})
 
-    def reserved(self, role: str | None = None) -> Resources:
+    def select_reserved(self, role: str | None = None) -> Resources:
         """Return the resources that are reserved for exactly this role, or for any role if none is given."""
         return self.filter(lambda kind: bool(kind.reservations) and (role is None or kind.role == role))
 
-    def unreserved(self) -> Resources:
+    def select_unreserved(self) -> Resources:
         return self.filter(lambda kind: not kind.reservations)
 
     def reservations(self) -> dict[str, Resources]:
         """Return the reserved resources by role."""
-        return self._by(lambda kind: kind.role)
+        return self._group_by(lambda kind: kind.role)
 
-    def checkpointed(self) -> Resources:
+    def select_checkpointed(self) -> Resources:
         """Return the dynamic reservations and persistent volumes, which an agent must save on its disk
         ("checkpoint").
         """
@@ -152,33 +152,33 @@ class Resources:
     def revocable(self) -> Resources:
         return self.filter(lambda kind: kind.revocable)
 
-    def shared(self) -> Resources:
+    def select_shared(self) -> Resources:
         return self.filter(lambda kind: kind.shared is not None)
 
-    def named(self, name: str) -> Resources:
+    def select_by_name(self, name: str) -> Resources:
         return self.filter(lambda kind: kind.name == name)
 
     # Allocation.
 
     def allocations(self) -> dict[str, Resources]:
         """Return the resources by the role that they are allocated to, without unallocated ones."""
-        return self._by(lambda kind: kind.allocated)
+        return self._group_by(lambda kind: kind.allocated)
 
     def allocated_to(self, role: str) -> Resources:
         """Return the same resources, marked as allocated to this role instead of any previous one."""
-        return self._changed(lambda kind: kinds.allocated_to(kind, role))
+        return self._map_kinds(lambda kind: kinds.with_allocation(kind, role))
 
-    def unallocated(self) -> Resources:
-        return self._changed(lambda kind: kinds.allocated_to(kind, None))
+    def to_unallocated(self) -> Resources:
+        return self._map_kinds(lambda kind: kinds.with_allocation(kind, None))
 
     # Reservations.
 
     def to_unreserved(self) -> Resources:
-        return self._changed(lambda kind: kinds.reserved_as(kind, ()))
+        return self._map_kinds(lambda kind: kinds.with_reservations(kind, ()))
 
     def pop_reservation(self) -> Resources:
         """Return the resources without their last level of reservation. Each of them must be reserved."""
-        return self._changed(lambda kind: kinds.reserved_as(kind, kind.reservations[:-1]))
+        return self._map_kinds(lambda kind: kinds.with_reservations(kind, kind.reservations[:-1]))
 
     def without_volumes(self) -> Resources:
         """Return the resources with each persistent volume turned back into the disk space that it was made from."""
@@ -188,7 +188,7 @@ class Resources:
                 amount = kind.quantity(amount)
                 kind = kinds.without_volume(kind)
             amounts[kind] = plus(amounts[kind], amount) if kind in amounts else amount
-        return _made(amounts)
+        return _wrap_amounts(amounts)
 
     # Totals by name, regardless of reservations and other properties.
 
@@ -216,12 +216,12 @@ class Resources:
         return tuple(dict.fromkeys(kind.name for kind in self._amounts))
 
     def __str__(self) -> str:
-        return "; ".join(kinds.text(kind, amount) for kind, amount in self._amounts.items()) or "{}"
+        return "; ".join(kinds.format_resource(kind, amount) for kind, amount in self._amounts.items()) or "{}"
 
     def __repr__(self) -> str:
         return f"Resources({self})"
 
-    def _changed(self, change: Callable[[ResourceKind], ResourceKind]) -> Resources:
+    def _map_kinds(self, change: Callable[[ResourceKind], ResourceKind]) -> Resources:
         """Return the resources with each kind replaced by `change(kind)`. Amounts whose kinds become equal are
         added.
         """
@@ -229,44 +229,44 @@ class Resources:
         for kind, amount in self._amounts.items():
             new_kind = change(kind)
             amounts[new_kind] = plus(amounts[new_kind], amount) if new_kind in amounts else amount
-        return _made(amounts)
+        return _wrap_amounts(amounts)
 
-    def _by(self, key: Callable[[ResourceKind], str | None]) -> dict[str, Resources]:
+    def _group_by(self, key: Callable[[ResourceKind], str | None]) -> dict[str, Resources]:
         """Split the resources by `key(kind)`, leaving out those for which it is None."""
         groups: dict[str, dict[ResourceKind, Amount]] = {}
         for kind, amount in self._amounts.items():
             if (group := key(kind)) is not None:
                 groups.setdefault(group, {})[kind] = amount
-        return {group: _made(amounts) for group, amounts in groups.items()}
+        return {group: _wrap_amounts(amounts) for group, amounts in groups.items()}
 
 
-def _made(amounts: dict[ResourceKind, Amount]) -> Resources:
+def _wrap_amounts(amounts: dict[ResourceKind, Amount]) -> Resources:
     """Create a `Resources` that uses this dictionary without copying it."""
     resources = Resources()
     resources._amounts = amounts
     return resources
 
 
-def _printed(resource: Resource) -> str:
+def _describe_resource(resource: Resource) -> str:
     """Describe a resource, even an invalid one."""
     try:
-        return kinds.text(*kinds.split(resource))
+        return kinds.format_resource(*kinds.split_resource(resource))
     except (TypeError, ValueError):
         return resource.name
 
 
-def summary(resources: Resources) -> dict[str, float | str]:
+def summarize_resources(resources: Resources) -> dict[str, float | str]:
     """Return the total of each resource by name, as in `{"cpus": 2.0, "gpus": 0.0, …, "ports": "[31000-32000]"}`.
 
     Ranges and sets are given as text. `cpus`, `gpus`, `mem` and `disk` are always included, and revocable resources get
     the suffix `_revocable`. The result is cached, so it must not be changed.
     """
     if resources.summary is None:
-        resources.summary = _summary(resources)
+        resources.summary = _compute_summary(resources)
     return resources.summary
 
 
-def _summary(resources: Resources) -> dict[str, float | str]:
+def _compute_summary(resources: Resources) -> dict[str, float | str]:
     sums: dict[str, Amount] = dict.fromkeys(("cpus", "gpus", "mem", "disk"), 0)
     for kind, amount in resources.items():
         name = f"{kind.name}_revocable" if kind.revocable else kind.name
@@ -276,7 +276,7 @@ def _summary(resources: Resources) -> dict[str, float | str]:
     return {name: amount / 1000 if isinstance(amount, int) else str(amount) for name, amount in sums.items()}
 
 
-def counts(resources: Resources) -> dict[str, float]:
+def count_resources(resources: Resources) -> dict[str, float]:
     """Return one number for each resource, as in `{"cpus": 2.0, "ports": 1001.0}`. Ranges and sets give their size."""
     sums: dict[str, float] = {}
     for kind, amount in resources.items():

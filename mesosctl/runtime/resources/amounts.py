@@ -26,7 +26,7 @@ LARGEST = 2**63 / 1000
 """The bound on a scalar, because Mesos stores its thousandths in a signed 64-bit integer."""
 
 
-def thousandths(value: float) -> int:
+def to_thousandths(value: float) -> int:
     """Convert a scalar to whole thousandths, rounding halves away from zero as Mesos does.
 
     Raise ValueError if it is NaN, or if its magnitude is not below `LARGEST`.
@@ -36,7 +36,7 @@ def thousandths(value: float) -> int:
     return int(math.copysign(math.floor(abs(value) * 1000 + 0.5), value))
 
 
-def scalar_text(amount: int) -> str:
+def format_scalar(amount: int) -> str:
     """Format an amount in thousandths as Mesos does, such as `1.5` or `8192`."""
     return f"{amount / 1000:.15g}"
 
@@ -48,7 +48,7 @@ class Ranges:
     bounds: tuple[tuple[int, int], ...] = ()
 
     @classmethod
-    def of(cls, bounds: Iterable[tuple[int, int]]) -> Ranges:
+    def from_bounds(cls, bounds: Iterable[tuple[int, int]]) -> Ranges:
         """Create ranges from pairs of first and last value in any order, joining those that overlap or touch."""
         joined: list[tuple[int, int]] = []
         for begin, end in sorted(bounds):
@@ -62,7 +62,7 @@ class Ranges:
         # This shortcut is common, because most agents have the same range of ports.
         if self.bounds == other.bounds:
             return self
-        return Ranges.of(self.bounds + other.bounds)
+        return Ranges.from_bounds(self.bounds + other.bounds)
 
     def __sub__(self, other: Ranges) -> Ranges:
         remaining: list[tuple[int, int]] = []
@@ -148,12 +148,12 @@ class Quantities(dict[str, int]):
     """
 
     @classmethod
-    def of(cls, amounts: Mapping[str, float]) -> Quantities:
-        return cls({name: amount for name, value in amounts.items() if (amount := thousandths(value)) > 0})
+    def from_floats(cls, amounts: Mapping[str, float]) -> Quantities:
+        return cls({name: amount for name, value in amounts.items() if (amount := to_thousandths(value)) > 0})
 
     @classmethod
-    def of_scalars(cls, scalars: Mapping[str, Value.Scalar]) -> Quantities:
-        return cls.of({name: scalar.value for name, scalar in scalars.items()})
+    def from_scalars(cls, scalars: Mapping[str, Value.Scalar]) -> Quantities:
+        return cls.from_floats({name: scalar.value for name, scalar in scalars.items()})
 
     def add(self, other: Mapping[str, int]) -> None:
         for name, amount in other.items():
@@ -176,9 +176,9 @@ class Quantities(dict[str, int]):
     def contains(self, other: Mapping[str, int]) -> bool:
         return all(self.get(name, 0) >= amount for name, amount in other.items())
 
-    def floats(self) -> dict[str, float]:
+    def to_floats(self) -> dict[str, float]:
         """Return the amounts in their normal units, as JSON bodies have them."""
         return {name: amount / 1000 for name, amount in self.items()}
 
     def __str__(self) -> str:
-        return "; ".join(f"{name}:{scalar_text(amount)}" for name, amount in self.items()) or "{}"
+        return "; ".join(f"{name}:{format_scalar(amount)}" for name, amount in self.items()) or "{}"

@@ -16,7 +16,7 @@ import msgspec
 
 from mesosctl.runtime.protocol.basics import Labels, ResourceProviderID
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume
-from mesosctl.runtime.resources.amounts import Amount, Items, Ranges, ResourcesError, scalar_text, thousandths
+from mesosctl.runtime.resources.amounts import Amount, Items, Ranges, ResourcesError, format_scalar, to_thousandths
 from mesosctl.runtime.resources.roles import UNRESERVED, is_below
 
 Disk = Resource.DiskInfo
@@ -96,17 +96,17 @@ class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
 
 
 @lru_cache(maxsize=65536)
-def _unique(kind: ResourceKind) -> ResourceKind:
+def _intern_kind(kind: ResourceKind) -> ResourceKind:
     """Return the same object for all equal kinds, because a dictionary finds an identical key without comparing it."""
     return kind
 
 
 @lru_cache(maxsize=65536)
-def allocated_to(kind: ResourceKind, role: str | None) -> ResourceKind:
-    return _unique(msgspec.structs.replace(kind, allocated=role))
+def with_allocation(kind: ResourceKind, role: str | None) -> ResourceKind:
+    return _intern_kind(msgspec.structs.replace(kind, allocated=role))
 
 
-def reserved_as(kind: ResourceKind, reservations: tuple[Reservation, ...]) -> ResourceKind:
+def with_reservations(kind: ResourceKind, reservations: tuple[Reservation, ...]) -> ResourceKind:
     return msgspec.structs.replace(kind, reservations=reservations)
 
 
@@ -117,16 +117,16 @@ def without_volume(kind: ResourceKind) -> ResourceKind:
     return msgspec.structs.replace(kind, disk=disk, shared=None)
 
 
-def split(resource: Resource) -> tuple[ResourceKind, Amount]:
+def split_resource(resource: Resource) -> tuple[ResourceKind, Amount]:
     """Return the kind and the amount of a valid `Resource` message, whichever form its reservations have."""
     amount: Amount
     shared = None
     if resource.scalar is not None:
-        amount = thousandths(resource.scalar.value)
+        amount = to_thousandths(resource.scalar.value)
         if resource.shared is not None:
             shared, amount = amount, 1
     elif resource.ranges is not None:
-        amount = Ranges.of((part.begin, part.end) for part in resource.ranges.range)
+        amount = Ranges.from_bounds((part.begin, part.end) for part in resource.ranges.range)
     else:
         amount = Items(resource.set.item if resource.set else ())
 
@@ -134,16 +134,16 @@ def split(resource: Resource) -> tuple[ResourceKind, Amount]:
         name=resource.name,
         type=resource.type,
         allocated=resource.allocation_info.role if resource.allocation_info else None,
-        reservations=_stack(resource),
+        reservations=_read_reservation_stack(resource),
         disk=resource.disk,
         revocable=resource.revocable is not None,
         shared=shared,
         provider=resource.provider_id.value if resource.provider_id else None,
     )
-    return _unique(kind), amount
+    return _intern_kind(kind), amount
 
 
-def _stack(resource: Resource) -> tuple[Reservation, ...]:
+def _read_reservation_stack(resource: Resource) -> tuple[Reservation, ...]:
     """Return a message's reservations as a stack, converting the older fields `role` and `reservation` if necessary."""
     if resource.reservations or resource.role in (None, UNRESERVED):
         return resource.reservations
@@ -152,7 +152,7 @@ def _stack(resource: Resource) -> tuple[Reservation, ...]:
     return (msgspec.structs.replace(resource.reservation, type=_DYNAMIC, role=resource.role),)
 
 
-def message(kind: ResourceKind, amount: Amount, form: Form) -> Resource:
+def make_message(kind: ResourceKind, amount: Amount, form: Form) -> Resource:
     """Return the `Resource` message for a kind and an amount, with its reservations written in the given form.
 
     Raise ResourcesError if the form is SIMPLE and there are several levels of reservation.
@@ -189,32 +189,32 @@ def message(kind: ResourceKind, amount: Amount, form: Form) -> Resource:
     )
 
 
-def text(kind: ResourceKind, amount: Amount) -> str:
+def format_resource(kind: ResourceKind, amount: Amount) -> str:
     """Format a resource as Mesos does in errors: `disk(allocated: r)(reservations: [(STATIC,r)])[id:path]:100`."""
     parts = [kind.name]
     if kind.allocated is not None:
         parts.append(f"(allocated: {kind.allocated})")
     if kind.reservations:
-        parts.append(f"(reservations: [{','.join(f'({_reservation_text(r)})' for r in kind.reservations)}])")
+        parts.append(f"(reservations: [{','.join(f'({_format_reservation(r)})' for r in kind.reservations)}])")
     if kind.disk:
-        parts.append(f"[{_disk_text(kind.disk)}]")
+        parts.append(f"[{_format_disk(kind.disk)}]")
     parts.append("{REV}" if kind.revocable else "")
 
     if kind.shared is not None:
-        return "".join([*parts, f"<SHARED>:{scalar_text(kind.shared)}<{amount}>"])
-    return "".join([*parts, ":", scalar_text(amount) if isinstance(amount, int) else str(amount)])
+        return "".join([*parts, f"<SHARED>:{format_scalar(kind.shared)}<{amount}>"])
+    return "".join([*parts, ":", format_scalar(amount) if isinstance(amount, int) else str(amount)])
 
 
-def _reservation_text(reservation: Reservation) -> str:
+def _format_reservation(reservation: Reservation) -> str:
     parts = [str(reservation.type), reservation.role or ""]
     if reservation.principal is not None:
         parts.append(reservation.principal)
     if reservation.labels is not None:
-        parts.append(labels_text(reservation.labels))
+        parts.append(format_labels(reservation.labels))
     return ",".join(parts)
 
 
-def labels_text(labels: Labels) -> str:
+def format_labels(labels: Labels) -> str:
     return (
         "{"
         + ", ".join(f"{label.key}: {label.value}" if label.value is not None else label.key for label in labels.labels)
@@ -222,20 +222,20 @@ def labels_text(labels: Labels) -> str:
     )
 
 
-def _disk_text(disk: Disk) -> str:
+def _format_disk(disk: Disk) -> str:
     persistence = disk.persistence.id if disk.persistence else None
-    parts = ",".join(part for part in (source_text(disk.source) if disk.source else None, persistence) if part)
-    return f"{parts}:{_volume_text(disk.volume)}" if disk.volume else parts
+    parts = ",".join(part for part in (format_disk_source(disk.source) if disk.source else None, persistence) if part)
+    return f"{parts}:{_format_volume(disk.volume)}" if disk.volume else parts
 
 
-def source_text(source: Disk.Source) -> str:
+def format_disk_source(source: Disk.Source) -> str:
     if source.id is not None or source.profile is not None:
         return f"{source.type}({source.vendor or ''},{source.id or ''},{source.profile or ''})"
     place = source.mount or source.path
     return f"{source.type}:{place.root}" if place and place.root is not None else str(source.type)
 
 
-def _volume_text(volume: Volume) -> str:
+def _format_volume(volume: Volume) -> str:
     if volume.host_path is None:
         return volume.container_path
     return f"{volume.host_path}:{volume.container_path}:{volume.mode.lower()}"

@@ -15,7 +15,7 @@ import msgspec
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource, Value
 from mesosctl.runtime.resources.algebra import Resources
-from mesosctl.runtime.resources.amounts import ResourcesError, thousandths
+from mesosctl.runtime.resources.amounts import ResourcesError, to_thousandths
 
 _Type = Offer.Operation.Type
 
@@ -40,60 +40,60 @@ class Conversion(NamedTuple):
     def allocated_to(self, role: str) -> Conversion:
         return self._replace(consumed=self.consumed.allocated_to(role), converted=self.converted.allocated_to(role))
 
-    def unallocated(self) -> Conversion:
-        return self._replace(consumed=self.consumed.unallocated(), converted=self.converted.unallocated())
+    def to_unallocated(self) -> Conversion:
+        return self._replace(consumed=self.consumed.to_unallocated(), converted=self.converted.to_unallocated())
 
 
-def apply(resources: Resources, conversions: Iterable[Conversion]) -> Resources:
+def apply_conversions(resources: Resources, conversions: Iterable[Conversion]) -> Resources:
     """Return the resources after all conversions, in order. Raise ResourcesError if one cannot be applied."""
     for conversion in conversions:
         resources = conversion.apply(resources)
     return resources
 
 
-def with_checkpointed(resources: Iterable[Resource], checkpointed: Iterable[Resource]) -> Resources:
+def apply_checkpointed(resources: Iterable[Resource], checkpointed: Iterable[Resource]) -> Resources:
     """Return an agent's configured resources with its saved dynamic reservations and persistent volumes applied.
 
     Raise ResourcesError if those do not fit into the resources.
     """
-    total = Resources.of(resources)
+    total = Resources.from_messages(resources)
     for resource in checkpointed:
-        claimed = Resources.of([resource])
-        total = Conversion(unclaimed(claimed), claimed).apply(total)
+        claimed = Resources.from_messages([resource])
+        total = Conversion(strip_claims(claimed), claimed).apply(total)
     return total
 
 
-def unclaimed(resources: Resources) -> Resources:
+def strip_claims(resources: Resources) -> Resources:
     """Return the resources as they were before they were allocated, reserved dynamically or made into volumes."""
-    base = resources.unallocated().without_volumes()
-    while reserved := base.checkpointed():
+    base = resources.to_unallocated().without_volumes()
+    while reserved := base.select_checkpointed():
         base = base - reserved + reserved.pop_reservation()
     return base
 
 
-def covering(resources: Resources, held: Resources) -> Resources:
+def enlarge_to_cover(resources: Resources, held: Resources) -> Resources:
     """Return an agent's resources, enlarged just enough to contain what the resources `held` were made from.
 
     A MOUNT disk cannot be split, so it gets exactly the size that it has in `held`.
     """
-    missing = unclaimed(held) - resources
+    missing = strip_claims(held) - resources
     resized = {kind for kind, _ in missing.items() if kind.whole}
     return resources.filter(lambda kind: kind not in resized) + missing
 
 
-def conversions(operation: Offer.Operation) -> tuple[Conversion, ...]:
+def list_conversions(operation: Offer.Operation) -> tuple[Conversion, ...]:
     """Return the conversions that an operation consists of. LAUNCH and LAUNCH_GROUP have none.
 
     Raise ResourcesError if the operation is malformed or its type is not supported. This does not check whether the
     framework is allowed to perform it.
     """
     try:
-        return tuple(_conversions(operation))
+        return tuple(_iter_conversions(operation))
     except ResourcesError as error:
         raise ResourcesError(f"Invalid {operation.type} Operation: {error}") from None
 
 
-def _conversions(operation: Offer.Operation) -> Iterator[Conversion]:
+def _iter_conversions(operation: Offer.Operation) -> Iterator[Conversion]:
     """Yield the conversions of an operation, which usually has one for each resource that it lists."""
     match operation.type:
         case _Type.LAUNCH | _Type.LAUNCH_GROUP:
@@ -101,61 +101,66 @@ def _conversions(operation: Offer.Operation) -> Iterator[Conversion]:
         case _Type.RESERVE if operation.reserve:
             # With `source`, the operation changes an existing reservation instead of adding one.
             if operation.reserve.source:
-                yield Conversion(Resources.of(operation.reserve.source), Resources.of(operation.reserve.resources))
+                yield Conversion(
+                    Resources.from_messages(operation.reserve.source),
+                    Resources.from_messages(operation.reserve.resources),
+                )
                 return
-            for reserved in _dynamic(operation.reserve.resources, "Resource must be reserved"):
+            for reserved in _iter_dynamic_reservations(operation.reserve.resources, "Resource must be reserved"):
                 yield Conversion(reserved.pop_reservation(), reserved)
         case _Type.UNRESERVE if operation.unreserve:
-            for reserved in _dynamic(operation.unreserve.resources, "Resource is not reserved"):
+            for reserved in _iter_dynamic_reservations(operation.unreserve.resources, "Resource is not reserved"):
                 yield Conversion(reserved, reserved.pop_reservation())
         case _Type.CREATE if operation.create:
-            for volume in _volumes(operation.create.volumes):
+            for volume in _iter_volumes(operation.create.volumes):
                 yield Conversion(volume.without_volumes(), volume)
         case _Type.DESTROY if operation.destroy:
-            for volume in _volumes(operation.destroy.volumes):
-                yield Conversion(volume, volume.without_volumes(), last_copy=bool(volume.shared()))
+            for volume in _iter_volumes(operation.destroy.volumes):
+                yield Conversion(volume, volume.without_volumes(), last_copy=bool(volume.select_shared()))
         case _Type.GROW_VOLUME if operation.grow_volume:
             grow = operation.grow_volume
-            amount = _size(grow.volume) + _size(grow.addition)
-            consumed = Resources.of((grow.volume, grow.addition))
-            yield Conversion(consumed, Resources.of((_resized(grow.volume, amount),)))
+            amount = _size_in_thousandths(grow.volume) + _size_in_thousandths(grow.addition)
+            consumed = Resources.from_messages((grow.volume, grow.addition))
+            yield Conversion(consumed, Resources.from_messages((_resize_volume(grow.volume, amount),)))
         case _Type.SHRINK_VOLUME if operation.shrink_volume:
             shrink = operation.shrink_volume
-            amount = _size(shrink.volume) - thousandths(shrink.subtract.value)
-            consumed = Resources.of((shrink.volume,))
-            freed = Resources.of((_resized(shrink.volume, thousandths(shrink.subtract.value)),)).without_volumes()
-            yield Conversion(consumed, Resources.of((_resized(shrink.volume, amount),)) + freed)
+            amount = _size_in_thousandths(shrink.volume) - to_thousandths(shrink.subtract.value)
+            consumed = Resources.from_messages((shrink.volume,))
+            freed = Resources.from_messages(
+                (_resize_volume(shrink.volume, to_thousandths(shrink.subtract.value)),)
+            ).without_volumes()
+            yield Conversion(consumed, Resources.from_messages((_resize_volume(shrink.volume, amount),)) + freed)
         case _:
             raise ResourcesError("Operation not supported")
 
 
-def _dynamic(resources: tuple[Resource, ...], unreserved_message: str) -> Iterator[Resources]:
+def _iter_dynamic_reservations(resources: tuple[Resource, ...], unreserved_message: str) -> Iterator[Resources]:
     """Yield each resource, after checking that it is reserved dynamically.
 
     Raise ResourcesError otherwise, with `unreserved_message` if the resource is not reserved at all.
     """
     for resource in resources:
-        reserved = Resources.of((resource,))
-        if reserved.unreserved():
+        reserved = Resources.from_messages((resource,))
+        if reserved.select_unreserved():
             raise ResourcesError(unreserved_message)
         if any(not kind.dynamic for kind, _ in reserved.items()):
             raise ResourcesError("Missing 'reservation'")
         yield reserved
 
 
-def _volumes(resources: tuple[Resource, ...]) -> Iterator[Resources]:
+def _iter_volumes(resources: tuple[Resource, ...]) -> Iterator[Resources]:
     """Yield each resource, after checking that it is a persistent volume. Raise ResourcesError otherwise."""
     for resource in resources:
         if resource.disk is None:
             raise ResourcesError("Missing 'disk'")
         if resource.disk.persistence is None:
             raise ResourcesError("Missing 'persistence'")
-        yield Resources.of((resource,))
+        yield Resources.from_messages((resource,))
 
 
-def _size(resource: Resource) -> int:
-    return thousandths(resource.scalar.value) if resource.scalar else 0
+def _size_in_thousandths(resource: Resource) -> int:
+    return to_thousandths(resource.scalar.value) if resource.scalar else 0
 
 
-def _resized(volume: Resource, amount: int) -> Resource:
+def _resize_volume(volume: Resource, amount: int) -> Resource:
     return msgspec.structs.replace(volume, scalar=Value.Scalar(amount / 1000))

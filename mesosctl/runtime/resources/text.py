@@ -27,11 +27,11 @@ def parse(text: str, default_role: str) -> list[Resource]:
 
     A resource that names no role gets `default_role`.
     """
-    resources = list(_of_json(text, default_role) or _of_text(text, default_role))
+    resources = list(_parse_json_array(text, default_role) or _parse_resource_list(text, default_role))
     types: dict[str, Value.Type] = {}
     for resource in resources:
-        validation.check(resource)
-        _check_flag(resource)
+        validation.check_resource(resource)
+        _check_allowed_in_flag(resource)
         if types.setdefault(resource.name, resource.type) is not resource.type:
             raise ResourcesError(
                 f"Resources with the same name ('{resource.name}') but different types are not allowed"
@@ -39,7 +39,7 @@ def parse(text: str, default_role: str) -> list[Resource]:
     return resources
 
 
-def _check_flag(resource: Resource) -> None:
+def _check_allowed_in_flag(resource: Resource) -> None:
     """Raise ResourcesError for a volume, a revocable resource or a dynamic reservation, which only arise at run
     time.
     """
@@ -58,16 +58,16 @@ def _check_flag(resource: Resource) -> None:
         )
 
 
-def _of_json(text: str, default_role: str) -> Iterator[Resource] | None:
+def _parse_json_array(text: str, default_role: str) -> Iterator[Resource] | None:
     """Return the resources in a JSON array, or None if the text is not one."""
     try:
         entries = json.loads(text)
     except ValueError:
         return None
-    return (_of_entry(entry, default_role) for entry in entries) if isinstance(entries, list) else None
+    return (_parse_json_entry(entry, default_role) for entry in entries) if isinstance(entries, list) else None
 
 
-def _of_entry(entry: object, default_role: str) -> Resource:
+def _parse_json_entry(entry: object, default_role: str) -> Resource:
     try:
         resource = decode(Resource, json.dumps(entry).encode())
     except DecodeError as error:
@@ -77,7 +77,7 @@ def _of_entry(entry: object, default_role: str) -> Resource:
     return resource
 
 
-def _of_text(text: str, default_role: str) -> Iterator[Resource]:
+def _parse_resource_list(text: str, default_role: str) -> Iterator[Resource]:
     """Yield the resources in a list of `name:value` or `name(role):value`, separated by semicolons."""
     for token in filter(None, text.split(";")):
         parts = [part for part in token.split(":") if part]
@@ -92,12 +92,12 @@ def _of_text(text: str, default_role: str) -> Iterator[Resource]:
                 raise ResourcesError(f"Bad value for resources, mismatched parentheses in {token}")
             name, role = name.strip(), role.strip()
 
-        yield _resource(name, parts[1], role)
+        yield _make_resource(name, parts[1], role)
 
 
-def _resource(name: str, value: str, role: str) -> Resource:
+def _make_resource(name: str, value: str, role: str) -> Resource:
     try:
-        parsed = _value(value.replace(" ", ""))
+        parsed = _parse_value(value.replace(" ", ""))
     except ResourcesError as error:
         raise ResourcesError(f"Failed to parse resource {name} value {value} error {error}") from None
     if parsed.type is Value.Type.TEXT:
@@ -105,15 +105,15 @@ def _resource(name: str, value: str, role: str) -> Resource:
     return Resource(name=name, type=parsed.type, scalar=parsed.scalar, ranges=parsed.ranges, set=parsed.set, role=role)
 
 
-def _value(text: str) -> Value:
+def _parse_value(text: str) -> Value:
     """Parse a value without spaces: ranges in `[…]`, a set in `{…}`, a number, or else plain text."""
     if not text:
         raise ResourcesError("Expecting non-empty string")
-    if any(not _balanced(text, *brackets) for brackets in ("{}", "[]", "()")):
+    if any(not _is_balanced(text, *brackets) for brackets in ("{}", "[]", "()")):
         raise ResourcesError("Mismatched brackets")
 
     if text.startswith("["):
-        return Value(Value.Type.RANGES, ranges=_ranges([t for t in re.split(r"[\[\]\-,\n]", text) if t]))
+        return Value(Value.Type.RANGES, ranges=_parse_ranges([t for t in re.split(r"[\[\]\-,\n]", text) if t]))
     if "[" in text:
         raise ResourcesError("Unexpected '[' found")
 
@@ -127,7 +127,7 @@ def _value(text: str) -> Value:
     return Value(Value.Type.TEXT, text=Value.Text(text))
 
 
-def _ranges(tokens: list[str]) -> Value.Ranges:
+def _parse_ranges(tokens: list[str]) -> Value.Ranges:
     """Return the ranges whose first and last values alternate in `tokens`, joining those that overlap or touch."""
     if len(tokens) % 2:
         raise ResourcesError('Expecting one or more "ranges"')
@@ -135,11 +135,11 @@ def _ranges(tokens: list[str]) -> Value.Ranges:
         if not (_DIGITS.fullmatch(begin) and _DIGITS.fullmatch(end)):
             raise ResourcesError(f"Expecting non-negative integers in '{end}'")
 
-    joined = Ranges.of((int(b), int(e)) for b, e in zip(tokens[::2], tokens[1::2], strict=True))
+    joined = Ranges.from_bounds((int(b), int(e)) for b, e in zip(tokens[::2], tokens[1::2], strict=True))
     return Value.Ranges(tuple(Value.Range(*bounds) for bounds in joined.bounds))
 
 
-def _balanced(text: str, opening: str, closing: str) -> bool:
+def _is_balanced(text: str, opening: str, closing: str) -> bool:
     depth = 0
     for character in text:
         if character == opening:

@@ -10,14 +10,14 @@ from __future__ import annotations
 import itertools
 
 from mesosctl.runtime.protocol.resources import Resource, Value
-from mesosctl.runtime.resources.amounts import LARGEST, ResourcesError, thousandths
-from mesosctl.runtime.resources.kinds import Disk, Reservation, labels_text, source_text
+from mesosctl.runtime.resources.amounts import LARGEST, ResourcesError, to_thousandths
+from mesosctl.runtime.resources.kinds import Disk, Reservation, format_disk_source, format_labels
 from mesosctl.runtime.resources.roles import UNRESERVED, check_role, is_below
 
 _TYPES = Reservation.Type
 
 
-def check(resource: Resource) -> None:
+def check_resource(resource: Resource) -> None:
     """Raise ResourcesError if the resource's name, value, disk, reservations or sharing are invalid."""
     if not resource.name:
         raise ResourcesError("Empty resource name")
@@ -27,9 +27,9 @@ def check(resource: Resource) -> None:
 
     if resource.reservations:
         _check_stack(resource.reservations)
-        _check_both_forms(resource)
+        _check_forms_agree(resource)
     else:
-        _check_simple(resource)
+        _check_older_form(resource)
 
     if resource.shared is not None:
         if resource.name != "disk":
@@ -54,7 +54,7 @@ def _check_value(resource: Resource) -> None:
         value = resource.scalar.value
         if not abs(value) < LARGEST:
             raise ResourcesError("Invalid scalar resource")
-        if value != 0 and thousandths(value) <= 0:
+        if value != 0 and to_thousandths(value) <= 0:
             raise ResourcesError("Invalid scalar resource: value <= 0")
     elif resource.ranges is not None:
         _check_ranges(resource.ranges)
@@ -81,7 +81,7 @@ def _check_disk(name: str, disk: Disk) -> None:
     if source is None:
         return
     if source.type is Disk.Source.Type.UNKNOWN:
-        raise ResourcesError(f"Unsupported 'DiskInfo.Source.Type' in '{source_text(source)}'")
+        raise ResourcesError(f"Unsupported 'DiskInfo.Source.Type' in '{format_disk_source(source)}'")
     if source.type in (Disk.Source.Type.BLOCK, Disk.Source.Type.RAW):
         if source.mount is not None:
             raise ResourcesError(f"Mount should not be set for {source.type} disk source")
@@ -89,7 +89,7 @@ def _check_disk(name: str, disk: Disk) -> None:
             raise ResourcesError(f"Path should not be set for {source.type} disk source")
 
 
-def _check_simple(resource: Resource) -> None:
+def _check_older_form(resource: Resource) -> None:
     """Check a reservation that is written only in the older fields `role` and `reservation`."""
     role = UNRESERVED if resource.role is None else resource.role
     check_role(role)
@@ -129,7 +129,7 @@ def _check_stack(stack: tuple[Reservation, ...]) -> None:
         raise ResourcesError("Unsupported 'Resource.ReservationInfo.Type'")
 
 
-def _check_both_forms(resource: Resource) -> None:
+def _check_forms_agree(resource: Resource) -> None:
     """Check that the older fields `role` and `reservation`, if they are set, agree with the stack in `reservations`.
 
     They must not be set if the stack has several levels. With a single level, the role must be the same. If that level
@@ -173,8 +173,8 @@ def _check_both_forms(resource: Resource) -> None:
             f"Invalid resource format: 'Resource.reservation.principal' field with '{reservation.principal or ''}'"
             f" does not match the principal '{single.principal or ''}' in 'Resource.reservations'"
         )
-    outer = labels_text(reservation.labels) if reservation.labels else "{}"
-    stacked = labels_text(single.labels) if single.labels else "{}"
+    outer = format_labels(reservation.labels) if reservation.labels else "{}"
+    stacked = format_labels(single.labels) if single.labels else "{}"
     if outer != stacked:
         raise ResourcesError(
             f"Invalid resource format: 'Resource.reservation.labels' field with '{outer}' does not match the labels"

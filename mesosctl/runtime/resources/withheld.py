@@ -21,21 +21,23 @@ def without_withheld(resources: Resources, withheld: Withheld) -> Resources:
     if withheld.everything:
         return Resources()
 
-    ports = Ranges.of((port, port) for port in withheld.ports)
+    ports = Ranges.from_bounds((port, port) for port in withheld.ports)
 
-    def left(kind: ResourceKind, amount: Amount) -> Amount:
+    def remove_withheld_ports(kind: ResourceKind, amount: Amount) -> Amount:
         if kind.name == "ports" and isinstance(amount, Ranges) and not kind.dynamic:
             return amount - ports
         return amount
 
-    return resources.filter(lambda kind: kind.volume or _mount_root(kind) not in withheld.disks).map(left)
+    return resources.filter(lambda kind: kind.volume or _get_mount_root(kind) not in withheld.disks).map(
+        remove_withheld_ports
+    )
 
 
-def disks_of_volumes(resources: Resources) -> frozenset[str]:
+def find_mount_disks_with_volumes(resources: Resources) -> frozenset[str]:
     """Return the mount points of the MOUNT disks that hold persistent volumes."""
-    return frozenset(root for kind, _ in resources.items() if kind.volume and (root := _mount_root(kind)))
+    return frozenset(root for kind, _ in resources.items() if kind.volume and (root := _get_mount_root(kind)))
 
 
-def _mount_root(kind: ResourceKind) -> str | None:
+def _get_mount_root(kind: ResourceKind) -> str | None:
     source = kind.disk.source if kind.disk else None
     return source.mount.root if source and source.mount else None

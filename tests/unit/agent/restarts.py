@@ -9,8 +9,8 @@ from pathlib import Path
 import msgspec
 
 from mesosctl.runtime.agent.checkpoint import LATEST, META
-from mesosctl.runtime.agent.journal import FileChange, Journal, apply
-from mesosctl.runtime.agent.recovery import find
+from mesosctl.runtime.agent.journal import FileChange, Journal, apply_changes
+from mesosctl.runtime.agent.recovery import read_checkpoints
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.resources import Resources
 from tests.unit.agent_bench import AGENT_ID, Bench
@@ -29,7 +29,7 @@ class Disk:
         return self.work_dir / META / "slaves" / AGENT_ID.value
 
     def save(self, path: str, content: bytes) -> None:
-        apply(self.work_dir / META, [FileChange(path, None, content.decode())])
+        apply_changes(self.work_dir / META, [FileChange(path, None, content.decode())])
 
     def register(self, agent_id: str, info: bytes) -> None:
         self.save(f"slaves/{agent_id}/slave.info", info)
@@ -51,7 +51,7 @@ class Disk:
         self.count += 1
         if self.count > self._limit:
             raise KilledError
-        apply(self.agent, [change])
+        apply_changes(self.agent, [change])
 
 
 class KilledError(Exception):
@@ -59,12 +59,12 @@ class KilledError(Exception):
 
 
 def next_agent(folder: Path, boot_id: str = "b") -> Bench:
-    found = find(str(folder), strict=True, boot_id=boot_id)
+    found = read_checkpoints(str(folder), strict=True, boot_id=boot_id)
     return Bench(checkpoint=True, store=Disk(folder), found=found)
 
 
 def first_agent(folder: Path, limit: float = float("inf")) -> Bench:
-    find(str(folder), strict=True, boot_id="b")
+    read_checkpoints(str(folder), strict=True, boot_id="b")
     return Bench(checkpoint=True, store=Disk(folder, limit))
 
 
@@ -76,7 +76,7 @@ def run_journal(folder: Path, use: Callable[[Journal], Awaitable[None]]) -> None
         await use(journal)
         for _ in range(2):  # the effects of the first round may write again
             done = asyncio.Event()
-            journal.after(done.set)
+            journal.run_when_durable(done.set)
             await asyncio.wait_for(done.wait(), 20)
         journal.close()
         assert errors == []
@@ -85,7 +85,7 @@ def run_journal(folder: Path, use: Callable[[Journal], Awaitable[None]]) -> None
 
 
 def volume(name: str, root: str | None = None) -> Resource:
-    (resource,) = Resources.parse("disk:64").messages()
+    (resource,) = Resources.parse("disk:64").to_messages()
     info = Resource.ReservationInfo
     source = Resource.DiskInfo.Source
     return msgspec.structs.replace(

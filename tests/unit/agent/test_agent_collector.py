@@ -11,7 +11,7 @@ import pytest
 
 from mesosctl.runtime.agent import collector
 from mesosctl.runtime.agent.collector import Collector
-from mesosctl.runtime.agent.docker_garbage import _directories
+from mesosctl.runtime.agent.docker_garbage import _find_engine_directories
 from mesosctl.runtime.agent.garbage import Garbage, Kind
 from mesosctl.runtime.docker.answers import EngineInfo
 from mesosctl.shared.disk_space import Amount, DiskSpace, Pressure
@@ -42,7 +42,9 @@ class Host:
         self.removed: list[Kind] = []
         self.now = 0.0
         self.set_headroom(0.1)
-        monkeypatch.setattr(collector, "_file_systems", lambda places: {hash(at): self.space(at) for at in places})
+        monkeypatch.setattr(
+            collector, "_measure_file_systems", lambda places: {hash(at): self.space(at) for at in places}
+        )
 
     def set_headroom(self, headroom: float) -> None:
         self.collector = Collector(headroom, lambda: self.now)
@@ -66,10 +68,10 @@ class Host:
         asyncio.run(self.collector.collect())
         return self.removed
 
-    async def places(self) -> tuple[Path, ...]:
+    async def list_places(self) -> tuple[Path, ...]:
         return WORK, DOCKER
 
-    async def garbage(self, kind: Kind) -> list[Garbage]:
+    async def list_garbage(self, kind: Kind) -> list[Garbage]:
         return [
             Garbage(
                 kind,
@@ -177,14 +179,14 @@ def test_what_cannot_be_removed_is_skipped(host: Host, error: Exception) -> None
 
 
 def test_an_owner_that_cannot_list_one_kind_keeps_no_other(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
-    listing = host.garbage
+    listing = host.list_garbage
 
     async def fail_for_containers(kind: Kind) -> list[Garbage]:
         if kind is Kind.CONTAINER:
             raise IndexError
         return await listing(kind)
 
-    monkeypatch.setattr(host, "garbage", fail_for_containers)
+    monkeypatch.setattr(host, "list_garbage", fail_for_containers)
     host.fill(95, Thing(Kind.IMAGE, 10))
     assert host.collect() == [Kind.IMAGE]
 
@@ -209,9 +211,9 @@ def test_a_starting_agent_gives_up_data_only_on_demand(host: Host) -> None:
     host.fill(100, Thing(Kind.WAITING_DATA, 5), Thing(Kind.TRASH, 5, is_young=True), Thing(Kind.OLD_SANDBOX, 0.1))
     asyncio.run(host.collector.relieve_full_disk(WORK))
     assert host.removed == [Kind.OLD_SANDBOX]
-    assert asyncio.run(host.collector.give_up_one(WORK))
+    assert asyncio.run(host.collector.delete_cheapest_valuable(WORK))
     assert host.removed == [Kind.OLD_SANDBOX, Kind.TRASH]
-    assert not asyncio.run(host.collector.give_up_one(WORK)), "the disk is no longer full"
+    assert not asyncio.run(host.collector.delete_cheapest_valuable(WORK)), "the disk is no longer full"
 
 
 @pytest.mark.parametrize(
@@ -235,7 +237,7 @@ def test_images_that_containerd_keeps_are_on_its_disk(tmp_path: Path, monkeypatc
     monkeypatch.setattr("mesosctl.runtime.agent.docker_garbage._CONTAINERD_CONFIGURATION", configuration)
     info = EngineInfo(str(root), (("driver-type", "io.containerd.snapshotter.v1"),))
 
-    assert _directories(EngineInfo(str(root), (("Backing Filesystem", "extfs"),))) == (root, root)
-    assert _directories(info) == (root, Path("/var/lib/containerd"))
+    assert _find_engine_directories(EngineInfo(str(root), (("Backing Filesystem", "extfs"),))) == (root, root)
+    assert _find_engine_directories(info) == (root, Path("/var/lib/containerd"))
     configuration.write_text('root = "/srv/containerd"\n')
-    assert _directories(info) == (root, Path("/srv/containerd"))
+    assert _find_engine_directories(info) == (root, Path("/srv/containerd"))

@@ -62,10 +62,10 @@ def test_executor_stays_until_the_last_update_is_acknowledged() -> None:
     bench.subscribe()
     bench.update("a", TaskState.TASK_FINISHED)
     bench.exit()
-    (running,) = bench.agent.registration().tasks
+    (running,) = bench.agent.make_registration().tasks
     assert (running.executor_id, running.status.state) == (None, TaskState.TASK_FINISHED)
     bench.acknowledge_all()
-    assert bench.agent.registration().tasks == ()
+    assert bench.agent.make_registration().tasks == ()
 
 
 def test_executor_that_dies_fails_its_tasks() -> None:
@@ -162,7 +162,7 @@ def test_custom_executor_takes_several_tasks() -> None:
     bench.subscribe()
     bench.run(task("c"), executor=CUSTOM)
     assert bench.event_types() == ["SUBSCRIBED", "LAUNCH", "LAUNCH", "LAUNCH"]
-    registration = bench.agent.registration()
+    registration = bench.agent.make_registration()
     assert {running.executor_id for running in registration.tasks} == {CUSTOM.executor_id}
     assert [running.executor.executor_id for running in registration.executors] == [CUSTOM.executor_id]
     bench.update("a", TaskState.TASK_RUNNING)
@@ -192,7 +192,7 @@ def test_task_for_an_executor_that_ends() -> None:
         bench = Bench(partition_aware=partition_aware)
         bench.run(task("a"), executor=CUSTOM)
         bench.subscribe()
-        bench.agent.from_master(agent_protocol.ShutdownExecutor(FRAMEWORK_ID, CUSTOM.executor_id))
+        bench.agent.handle_master_message(agent_protocol.ShutdownExecutor(FRAMEWORK_ID, CUSTOM.executor_id))
         bench.run(task("b"), executor=CUSTOM)
         assert outline(bench.acknowledge_all()) == [("b", expected, Reason.REASON_EXECUTOR_TERMINATED)]
 
@@ -207,10 +207,10 @@ def test_what_the_master_counts_for_an_executor_that_does_not_start() -> None:
     assert bench.sent[-1] == agent_protocol.ExecutorExited(FRAMEWORK_ID, CUSTOM.executor_id, -1)
     bench.sent.clear()
     again = agent_protocol.RunTasks(bench.framework, (task("c"),), CUSTOM, launches_executor=False)
-    bench.agent.from_master(again)
+    bench.agent.handle_master_message(again)
     assert not [each for each in bench.sent if isinstance(each, agent_protocol.ExecutorExited)]
     bench.acknowledge_all()
-    bench.agent.from_master(again)
+    bench.agent.handle_master_message(again)
     assert outline(bench.acknowledge_all()) == [("c", TaskState.TASK_DROPPED, Reason.REASON_EXECUTOR_TERMINATED)]
     assert len(bench.launched) == 1
 
@@ -219,7 +219,7 @@ def test_tasks_of_a_framework_that_is_shut_down_end() -> None:
     bench = Bench()
     bench.run(task("a"))
     bench.subscribe()
-    bench.agent.from_master(agent_protocol.ShutdownFramework(FRAMEWORK_ID))
+    bench.agent.handle_master_message(agent_protocol.ShutdownFramework(FRAMEWORK_ID))
     bench.run(task("b"))
     assert outline(bench.acknowledge_all()) == [("b", TaskState.TASK_DROPPED, Reason.REASON_EXECUTOR_TERMINATED)]
 
@@ -233,7 +233,7 @@ def test_shutdown_of_an_executor_has_a_grace_period() -> None:
     )
     bench.run(task("a"), executor=slow)
     bench.subscribe()
-    bench.agent.from_master(agent_protocol.ShutdownExecutor(FRAMEWORK_ID, slow.executor_id))
+    bench.agent.handle_master_message(agent_protocol.ShutdownExecutor(FRAMEWORK_ID, slow.executor_id))
     assert bench.event_types()[-1] == "SHUTDOWN"
     bench.clock.advance(19)
     assert bench.destroyed == []
@@ -250,12 +250,12 @@ def test_shutdown_of_a_framework_reports_nothing() -> None:
     bench.subscribe(0)
     bench.update("a", TaskState.TASK_RUNNING, 0)
     bench.sent.clear()
-    bench.agent.from_master(agent_protocol.ShutdownFramework(FRAMEWORK_ID))
+    bench.agent.handle_master_message(agent_protocol.ShutdownFramework(FRAMEWORK_ID))
     assert bench.event_types()[-1] == "SHUTDOWN"
     assert bench.destroyed == [bench.launched[1]]
     bench.update("a", TaskState.TASK_KILLED, 0)
     assert bench.event_types()[-1] == "ACKNOWLEDGED"
-    assert bench.agent.registration().tasks == ()
+    assert bench.agent.make_registration().tasks == ()
     bench.exit(0)
     bench.exit(1)
     bench.clock.advance(3600)
@@ -267,15 +267,15 @@ def test_updates_wait_for_the_master() -> None:
     bench = Bench()
     bench.run(task("a"))
     bench.subscribe()
-    bench.agent.disconnected()
+    bench.agent.on_disconnected()
     bench.update("a", TaskState.TASK_STARTING)
     bench.update("a", TaskState.TASK_RUNNING)
     bench.clock.advance(3600)
     assert bench.sent == []
-    (running,) = bench.agent.registration().tasks
+    (running,) = bench.agent.make_registration().tasks
     assert running.status.state is TaskState.TASK_RUNNING
-    assert bench.agent.registration().agent.id == AGENT_ID
-    bench.agent.registered(AGENT_ID, MASTER)
+    assert bench.agent.make_registration().agent.id == AGENT_ID
+    bench.agent.on_registered(AGENT_ID, MASTER)
     (update,) = bench.sent
     assert isinstance(update, agent_protocol.StatusUpdate)
     assert (update.status.state, update.latest and update.latest.state) == (
@@ -318,13 +318,13 @@ def test_messages_go_both_ways() -> None:
     bench = Bench()
     bench.run(task("a"), executor=CUSTOM)
     early = agent_protocol.SchedulerMessage(FRAMEWORK_ID, CUSTOM.executor_id, b"early")
-    bench.agent.from_master(early)
+    bench.agent.handle_master_message(early)
     bench.subscribe()
-    bench.agent.from_master(agent_protocol.SchedulerMessage(FRAMEWORK_ID, CUSTOM.executor_id, b"\x00in"))
+    bench.agent.handle_master_message(agent_protocol.SchedulerMessage(FRAMEWORK_ID, CUSTOM.executor_id, b"\x00in"))
     message = bench.events[-1][1].message
     assert message is not None
     assert message.data == b"\x00in"
-    bench.agent.message(*bench.records(), b"out")
+    bench.agent.forward_executor_message(*bench.records(), b"out")
     assert bench.sent == [agent_protocol.ExecutorMessage(FRAMEWORK_ID, CUSTOM.executor_id, b"out")]
 
 
@@ -362,15 +362,15 @@ def test_a_new_master_learns_which_tasks_ended() -> None:
         bench.exit()
         bench.acknowledge_all()
     bench.run(task("c"))
-    bench.agent.from_master(agent_protocol.ShutdownFramework(FRAMEWORK_ID))
+    bench.agent.handle_master_message(agent_protocol.ShutdownFramework(FRAMEWORK_ID))
     bench.exit()
     assert [each.id for each in bench.agent.registry.completed_frameworks.values()] == [FRAMEWORK_ID.value]
     bench.sent.clear()
 
-    bench.agent.disconnected()
-    bench.agent.registered(AGENT_ID, MASTER)
+    bench.agent.on_disconnected()
+    bench.agent.on_registered(AGENT_ID, MASTER)
     assert bench.sent == []  # which knows
-    bench.agent.registered(AGENT_ID, replace(MASTER, id="another"))
+    bench.agent.on_registered(AGENT_ID, replace(MASTER, id="another"))
     over, ended = (message for message in bench.sent if isinstance(message, agent_protocol.History))
     assert over.over == (bench.framework,)
     assert [(each.task.task_id.value, each.executor_id, each.status.state) for each in ended.tasks] == [

@@ -13,7 +13,7 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import host
 from mesosctl.runtime.agent.core import Settings
 from mesosctl.runtime.agent.program import PREFIX
-from mesosctl.runtime.agent.views import state
+from mesosctl.runtime.agent.views import state_view
 from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.executor import Call, Event
@@ -110,7 +110,9 @@ async def event_stream(response: aiohttp.ClientResponse, media_type: MediaType) 
 
 
 def test_attributes_are_parsed_by_type_or_refused() -> None:
-    parsed = {attribute.name: attribute for attribute in host.attributes("rack:r1;level:10;ports:[1-3,5-6];a:b:c")}
+    parsed = {
+        attribute.name: attribute for attribute in host.parse_attributes("rack:r1;level:10;ports:[1-3,5-6];a:b:c")
+    }
     assert parsed["rack"].text is not None
     assert parsed["rack"].text.value == "r1"
     assert parsed["level"].scalar is not None
@@ -120,11 +122,11 @@ def test_attributes_are_parsed_by_type_or_refused() -> None:
     assert parsed["a"].text is not None
     assert parsed["a"].text.value == "b:c"
     with pytest.raises(ValueError, match="Invalid attribute"):
-        host.attributes("rack")
+        host.parse_attributes("rack")
 
 
 def test_resources_that_are_not_given_are_found(tmp_path: Path) -> None:
-    found = host.resources("cpus:0.5;gpus:2", str(tmp_path))
+    found = host.detect_resources("cpus:0.5;gpus:2", str(tmp_path))
     assert (found.scalar("cpus"), found.scalar("gpus")) == (0.5, 2)
     assert found.scalar("mem") > 0
     assert found.scalar("disk") > 0
@@ -143,15 +145,15 @@ def test_settings_hold_mesos_defaults() -> None:
 def test_state_shows_what_was_reserved_since() -> None:
     """Reservations and volumes that the master told the agent to keep."""
     bench = Bench()
-    has = Resources.parse("cpus:2;mem:1024").messages()
+    has = Resources.parse("cpus:2;mem:1024").to_messages()
     bench.agent.info = msgspec.structs.replace(bench.agent.info, resources=has)
-    (mine,) = Resources.parse("cpus(db):0.5").messages()
+    (mine,) = Resources.parse("cpus(db):0.5").to_messages()
     reservation = Resource.ReservationInfo(type=Resource.ReservationInfo.Type.DYNAMIC, role="db", principal="ops")
     reserved = msgspec.structs.replace(mine, reservations=(reservation,))
-    bench.agent.from_master(agent_protocol.Checkpoint((reserved,)))
+    bench.agent.handle_master_message(agent_protocol.Checkpoint((reserved,)))
     used = msgspec.structs.replace(reserved, allocation_info=Resource.AllocationInfo("db"))
     bench.run(msgspec.structs.replace(task("a"), resources=(used,)))
-    view = state(bench.agent, ServerAddress("10.0.0.1", 5051, "10.0.0.1", 5051, "agent.corp"), None, 0.0)
+    view = state_view(bench.agent, ServerAddress("10.0.0.1", 5051, "10.0.0.1", 5051, "agent.corp"), None, 0.0)
     assert view["resources"]["cpus"] == 2.0
     assert view["unreserved_resources"]["cpus"] == 1.5
     assert view["reserved_resources"]["db"]["cpus"] == 0.5

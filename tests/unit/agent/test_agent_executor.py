@@ -11,7 +11,7 @@ import pytest
 from mesosctl.runtime.agent import events
 from mesosctl.runtime.executor.checks.targets import Result, Target
 from mesosctl.runtime.executor.command_core import CommandExecutor
-from mesosctl.runtime.executor.task_life import Identity, describe
+from mesosctl.runtime.executor.task_life import Identity, describe_wait_status
 from mesosctl.runtime.protocol.basics import (
     AgentID,
     ContainerID,
@@ -53,7 +53,9 @@ class Bench:
 
     def subscribe(self) -> None:
         info = ExecutorInfo(executor_id=ExecutorID("t"))
-        self.executor.event(events.subscribed(info, self._framework, AgentInfo(hostname="a"), ContainerID("c")))
+        self.executor.event(
+            events.make_subscribed_event(info, self._framework, AgentInfo(hostname="a"), ContainerID("c"))
+        )
 
     def send(self, call: Call) -> None:
         self.calls.append(call)
@@ -62,7 +64,7 @@ class Bench:
         if self._fails:
             raise self._fails
         if not self._slow:
-            self.executor.started()
+            self.executor.on_started()
 
     def signal(self, number: int) -> None:
         self.signals.append((self.clock.monotonic() - self._start, number))
@@ -94,11 +96,11 @@ class Bench:
             health_check=health_check,
             check=check,
         )
-        self.executor.event(events.launch(task))
+        self.executor.event(events.make_launch_event(task))
 
     def kill(self, grace: float | None = None) -> None:
         policy = None if grace is None else KillPolicy(seconds(grace))
-        self.executor.event(events.kill(TaskID("t"), policy))
+        self.executor.event(events.make_kill_event(TaskID("t"), policy))
 
     def statuses(self) -> list[TaskStatus]:
         return [call.update.status for call in self.calls if call.update]
@@ -109,7 +111,7 @@ class Bench:
     def acknowledge(self) -> None:
         for status in self.statuses():
             assert status.uuid is not None
-            self.executor.event(events.acknowledged(status.task_id, status.uuid))
+            self.executor.event(events.make_acknowledged_event(status.task_id, status.uuid))
 
 
 def test_a_command_that_finishes() -> None:
@@ -118,7 +120,7 @@ def test_a_command_that_finishes() -> None:
     assert bench.states() == ["STARTING", "RUNNING"]
     bench.acknowledge()
     assert not bench.stopped
-    bench.executor.exited(0)
+    bench.executor.on_exited(0)
     assert bench.states()[-1] == "FINISHED"
     assert bench.statuses()[-1].message == "Command exited with status 0"
     assert not bench.stopped
@@ -130,7 +132,7 @@ def test_a_command_that_finishes() -> None:
 def test_a_command_that_fails() -> None:
     bench = Bench()
     bench.launch()
-    bench.executor.exited(3 << 8)
+    bench.executor.on_exited(3 << 8)
     assert (bench.states()[-1], bench.statuses()[-1].message) == ("FAILED", "Command exited with status 3")
 
 
@@ -142,7 +144,7 @@ def test_a_kill(killing_state: bool, expected: list[str]) -> None:
     bench = Bench(killing_state=killing_state)
     bench.launch()
     bench.kill()
-    bench.executor.exited(KILLED_BY_TERM)
+    bench.executor.on_exited(KILLED_BY_TERM)
     assert bench.states() == expected
     assert bench.statuses()[-1].message == "Command terminated with signal Terminated"
     bench.clock.advance(100)
@@ -174,7 +176,7 @@ def test_a_killed_command_that_ends_with_0_is_killed() -> None:
     bench = Bench()
     bench.launch()
     bench.kill()
-    bench.executor.exited(0)
+    bench.executor.on_exited(0)
     assert bench.states()[-1] == "KILLED"
 
 
@@ -184,7 +186,7 @@ def test_a_command_that_takes_too_long() -> None:
     bench.clock.advance(30)
     assert bench.signals == [(30, signal.SIGTERM), (30, signal.SIGKILL)]
     assert bench.states() == ["STARTING", "RUNNING"]
-    bench.executor.exited(KILLED_BY_TERM)
+    bench.executor.on_exited(KILLED_BY_TERM)
     status = bench.statuses()[-1]
     assert (status.state, status.reason) == (
         TaskState.TASK_FAILED,
@@ -205,8 +207,8 @@ def test_a_command_that_takes_its_time_to_start() -> None:
     bench.launch()
     assert bench.states() == ["STARTING"]
     status = ContainerStatus(executor_pid=7)
-    bench.executor.started(status, b"[{}]", Labels((Label("a", "b"),)))
-    bench.executor.exited(3 << 8, "Container exited with status 3")
+    bench.executor.on_started(status, b"[{}]", Labels((Label("a", "b"),)))
+    bench.executor.on_exited(3 << 8, "Container exited with status 3")
     running, failed = bench.statuses()[1:]
     assert (running.state, running.data, running.labels) == ("TASK_RUNNING", b"[{}]", Labels((Label("a", "b"),)))
     assert running.container_status == failed.container_status == status
@@ -218,9 +220,9 @@ def test_a_command_that_is_killed_while_it_starts() -> None:
     bench.launch()
     bench.kill()
     assert bench.signals == []
-    bench.executor.started()
+    bench.executor.on_started()
     assert bench.signals == [(0.0, signal.SIGTERM)], "it may have begun its work before that was told"
-    bench.executor.exited(signal.SIGTERM)
+    bench.executor.on_exited(signal.SIGTERM)
     assert bench.states() == ["STARTING", "KILLING", "KILLED"]
 
 
@@ -228,7 +230,7 @@ def test_a_command_that_is_ended_for_its_memory() -> None:
     bench = Bench()
     bench.launch()
     reason = TaskStatus.Reason.REASON_CONTAINER_LIMITATION_MEMORY
-    bench.executor.exited(137 << 8, "Memory limit exceeded", reason)
+    bench.executor.on_exited(137 << 8, "Memory limit exceeded", reason)
     (*_, status) = bench.statuses()
     assert (status.state, status.message, status.reason) == ("TASK_FAILED", "Memory limit exceeded", reason)
 
@@ -236,14 +238,14 @@ def test_a_command_that_is_ended_for_its_memory() -> None:
 def test_shutdown_kills_in_time() -> None:
     bench = Bench()
     bench.launch(KillPolicy(seconds(60)))
-    bench.executor.event(events.shutdown())
+    bench.executor.event(events.make_shutdown_event())
     bench.clock.advance(100)
     assert bench.signals == [(0, signal.SIGTERM), (4, signal.SIGKILL)]
 
 
 def test_shutdown_without_a_task_stops() -> None:
     bench = Bench()
-    bench.executor.event(events.shutdown())
+    bench.executor.event(events.make_shutdown_event())
     assert bench.stopped
 
 
@@ -252,7 +254,7 @@ def test_without_an_agent_it_does_not_wait_for_acknowledgements() -> None:
     bench.launch()
     bench.executor.abandoned()
     assert not bench.stopped
-    bench.executor.exited(KILLED_BY_TERM)
+    bench.executor.on_exited(KILLED_BY_TERM)
     assert bench.stopped
 
 
@@ -261,7 +263,7 @@ def test_a_status_that_overtakes_the_subscription_is_repeated() -> None:
     bench = Bench(slow=True)
     bench.launch()
     (starting,) = bench.executor.subscription().subscribe.unacknowledged_updates  # type: ignore[union-attr]
-    bench.executor.started()
+    bench.executor.on_started()
     bench.calls.clear()
     bench.subscribe()
     (call,) = bench.calls
@@ -328,7 +330,7 @@ def test_a_task_that_fails_its_health_check_too_often_is_killed() -> None:
         bench.clock.advance(until_next)
         bench.tries.pop()(False)
     assert bench.signals == [(12, signal.SIGTERM)]
-    bench.executor.exited(KILLED_BY_TERM)
+    bench.executor.on_exited(KILLED_BY_TERM)
     last = bench.statuses()[-1]
     assert (last.state, last.healthy) == (TaskState.TASK_KILLED, False)
     bench.clock.advance(100)
@@ -361,7 +363,7 @@ def test_a_killed_task_is_checked_no_more() -> None:
 def test_ends_in_the_words_of_mesos() -> None:
     def ended(command: str) -> str:
         pid = os.posix_spawn("/bin/sh", ["sh", "-c", command], {})
-        return describe(os.waitpid(pid, 0)[1])
+        return describe_wait_status(os.waitpid(pid, 0)[1])
 
     assert ended("exit 7") == "exited with status 7"
     assert ended("kill -KILL $$") == "terminated with signal Killed"

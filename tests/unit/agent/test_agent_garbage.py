@@ -109,10 +109,12 @@ def test_a_starting_agent_empties_only_sandboxes_in_which_nothing_runs(
         run.joinpath("folder", "file").touch()
         run.joinpath("link").symlink_to(outside)
         os.utime(run, (bench.clock.now() - age,) * 2)
-    monkeypatch.setattr("mesosctl.runtime.agent.sandbox_gc.sandboxed", lambda: [(None, str(runs / "live"))])
+    monkeypatch.setattr(
+        "mesosctl.runtime.agent.sandbox_gc.iter_sandboxed_processes", lambda: [(None, str(runs / "live"))]
+    )
     sandboxes = SandboxGc(str(tmp_path), WEEK, bench.clock, bench.agent.registry, Disk(tmp_path))
 
-    old, recent = (asyncio.run(sandboxes.garbage(kind)) for kind in (Kind.OLD_SANDBOX, Kind.RECENT_SANDBOX))
+    old, recent = (asyncio.run(sandboxes.list_garbage(kind)) for kind in (Kind.OLD_SANDBOX, Kind.RECENT_SANDBOX))
     assert [Path(garbage.name).name for garbage in (*old, *recent)] == ["oldest", "old", "recent"]
     assert len(recent) == 1
 

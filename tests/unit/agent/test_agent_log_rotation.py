@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.runtime.agent.log_rotation import LOGGER, Limit, limits, rotate
+from mesosctl.runtime.agent.log_rotation import LOGGER, Limit, parse_logger_limits, rotate
 
 
 def modules(**parameters: str) -> str:
@@ -16,13 +16,13 @@ def modules(**parameters: str) -> str:
 
 
 def test_what_the_flags_say() -> None:
-    assert limits(None, None) == {}
-    assert limits(LOGGER, None) == {"stdout": Limit(10 * 2**20, 0), "stderr": Limit(10 * 2**20, 0)}
+    assert parse_logger_limits(None, None) == {}
+    assert parse_logger_limits(LOGGER, None) == {"stdout": Limit(10 * 2**20, 0), "stderr": Limit(10 * 2**20, 0)}
     flag = modules(max_stdout_size="5MB", logrotate_stdout_options="compress\nrotate 9", max_stderr_size="1KB")
-    assert limits(LOGGER, flag) == {"stdout": Limit(5 * 2**20, 9), "stderr": Limit(1024, 0)}
+    assert parse_logger_limits(LOGGER, flag) == {"stdout": Limit(5 * 2**20, 9), "stderr": Limit(1024, 0)}
     for logger, text in (("other", None), (LOGGER, "{"), (LOGGER, modules(max_stdout_size="much"))):
         with pytest.raises(ValueError, match=r"Unknown container logger|cannot be read|bytes"):
-            limits(logger, text)
+            parse_logger_limits(logger, text)
 
 
 def test_a_writer_goes_on_in_a_file_that_is_rotated(tmp_path: Path) -> None:

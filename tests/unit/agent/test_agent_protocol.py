@@ -15,7 +15,7 @@ from mesosctl.runtime.resources import Resources
 from tests.unit.master.web import Running, run
 from tests.unit.master_cluster import MASTER, RESOURCES
 
-INFO = AgentInfo(hostname="localhost", resources=Resources.parse(RESOURCES).messages())
+INFO = AgentInfo(hostname="localhost", resources=Resources.parse(RESOURCES).to_messages())
 REGISTER: dict[str, Any] = {"type": "Register", "agent": json.loads(msgspec.json.encode(INFO)), "version": "1.11.0"}
 
 

@@ -20,13 +20,13 @@ import pytest
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import journal as journal_module
 from mesosctl.runtime.agent.adopted import UNKNOWN_STATUS
-from mesosctl.runtime.agent.capacity import shortfalls
+from mesosctl.runtime.agent.capacity import find_shortfalls
 from mesosctl.runtime.agent.checkpoint import LATEST, META
-from mesosctl.runtime.agent.journal import Journal, replay
+from mesosctl.runtime.agent.journal import Journal, replay_journal
 from mesosctl.runtime.agent.master_link import MasterLink
 from mesosctl.runtime.agent.program import connect
-from mesosctl.runtime.agent.recovery import RecoveredState, RecoveryError, find, take_over
-from mesosctl.runtime.agent.recovery.compatibility import incompatible
+from mesosctl.runtime.agent.recovery import RecoveredState, RecoveryError, read_checkpoints, take_over
+from mesosctl.runtime.agent.recovery.compatibility import find_incompatibility
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.agent.volumes import link_volumes
 from mesosctl.runtime.flags.agent import AgentFlags
@@ -73,9 +73,9 @@ def test_tasks_and_updates_are_taken_over(tmp_path: Path) -> None:
     assert second.agent.missing == set()
     assert second.event_types() == ["SUBSCRIBED", "ACKNOWLEDGED", "ACKNOWLEDGED"]
     assert second.sent == []
-    (reported,) = second.agent.registration().tasks
+    (reported,) = second.agent.make_registration().tasks
     assert reported.status.state is TaskState.TASK_FINISHED
-    second.agent.registered(AGENT_ID, MASTER)
+    second.agent.on_registered(AGENT_ID, MASTER)
     assert states(second.acknowledge_all()) == ["RUNNING", "FINISHED"]
     second.exit()
     assert second.agent.registry.frameworks == {}
@@ -98,9 +98,9 @@ def test_acknowledged_end_of_a_task_whose_executor_lives_on(tmp_path: Path) -> N
     second = next_agent(tmp_path)
     adopted(second)
     second.subscribe(call=Call.Subscribe((), (Call.Update(finished),)))
-    second.agent.registered(AGENT_ID, MASTER)
+    second.agent.on_registered(AGENT_ID, MASTER)
     assert second.acknowledge_all() == []
-    assert [running.task.task_id.value for running in second.agent.registration().tasks] == ["b"]
+    assert [running.task.task_id.value for running in second.agent.make_registration().tasks] == ["b"]
     second.update("b", TaskState.TASK_FINISHED)
     assert states(second.acknowledge_all()) == ["FINISHED"]
 
@@ -117,7 +117,7 @@ def test_executor_that_does_not_come_back(tmp_path: Path) -> None:
     assert second.destroyed == second.adopted
     second.exit(status=UNKNOWN_STATUS)
     assert second.agent.missing == set()
-    second.agent.registered(AGENT_ID, MASTER)
+    second.agent.on_registered(AGENT_ID, MASTER)
     (status,) = second.acknowledge_all()
     assert (status.state, status.reason) == (TaskState.TASK_FAILED, Reason.REASON_EXECUTOR_REREGISTRATION_TIMEOUT)
     assert status.message == "Executor did not reregister within 2secs"
@@ -130,7 +130,7 @@ def test_task_that_never_reached_its_executor(tmp_path: Path) -> None:
     adopted(second)
     second.subscribe()
     assert second.event_types() == ["SUBSCRIBED", "SHUTDOWN"]
-    second.agent.registered(AGENT_ID, MASTER)
+    second.agent.on_registered(AGENT_ID, MASTER)
     (status,) = second.acknowledge_all()
     assert (status.state, status.reason) == (TaskState.TASK_DROPPED, Reason.REASON_AGENT_RESTARTED)
 
@@ -143,7 +143,7 @@ def test_task_whose_executor_was_not_started(tmp_path: Path) -> None:
     assert not [*tmp_path.rglob("forked.pid")]
     second = next_agent(tmp_path)
     assert (second.adopted, second.agent.missing) == ([], set())
-    second.agent.registered(AGENT_ID, MASTER)
+    second.agent.on_registered(AGENT_ID, MASTER)
     (status,) = second.acknowledge_all()
     assert (status.state, status.reason) == (TaskState.TASK_DROPPED, Reason.REASON_AGENT_RESTARTED)
 
@@ -155,8 +155,8 @@ def test_reboot(tmp_path: Path) -> None:
     first.update("a", TaskState.TASK_RUNNING)
     second = next_agent(tmp_path, boot_id="other")
     assert (second.adopted, second.agent.missing) == ([], set())
-    assert second.agent.registration().agent.id == AGENT_ID
-    second.agent.registered(AGENT_ID, MASTER)
+    assert second.agent.make_registration().agent.id == AGENT_ID
+    second.agent.on_registered(AGENT_ID, MASTER)
     statuses = second.acknowledge_all()
     assert states(statuses) == ["RUNNING", "GONE"]
     assert statuses[-1].reason is Reason.REASON_AGENT_RESTARTED
@@ -176,25 +176,25 @@ def test_only_the_newest_of_the_runs_that_ended_are_read(tmp_path: Path) -> None
             (run,) = tmp_path.glob(f"meta/slaves/latest/frameworks/*/executors/{name}/runs/*")
             os.utime(run, (1000 + age, 1000 + age))
     next(tmp_path.rglob("executors/e/runs/*/run.info")).write_text("not read, so no error")
-    found = find(str(tmp_path), strict=True, boot_id="b", completed=2)
+    found = read_checkpoints(str(tmp_path), strict=True, boot_id="b", completed=2)
     runs = [(run.executor.executor_id.value, run.completed) for run in found.frameworks[0].runs]
     assert runs == [("c", False), ("a", True), ("b", True)]
 
 
 def test_framework_without_checkpoint_leaves_nothing(tmp_path: Path) -> None:
-    find(str(tmp_path), strict=True, boot_id="b")
+    read_checkpoints(str(tmp_path), strict=True, boot_id="b")
     first = Bench(store=Disk(tmp_path))
     first.run(task("a"))
     first.subscribe()
     first.update("a", TaskState.TASK_RUNNING)
-    assert find(str(tmp_path), strict=True, boot_id="b").frameworks == []
+    assert read_checkpoints(str(tmp_path), strict=True, boot_id="b").frameworks == []
 
 
 def test_any_name_of_a_task(tmp_path: Path) -> None:
     first = first_agent(tmp_path)
     for name in ("..", "a/b", "a%2Fb", "ü"):
         first.run(TaskInfo(name=name, task_id=TaskID(name), agent_id=AGENT_ID), executor=CUSTOM)
-    ((run,),) = (framework.runs for framework in find(str(tmp_path), strict=True, boot_id="b").frameworks)
+    ((run,),) = (framework.runs for framework in read_checkpoints(str(tmp_path), strict=True, boot_id="b").frameworks)
     assert {each.info.task_id.value for each in run.tasks} == {"..", "a/b", "a%2Fb", "ü"}
 
 
@@ -223,7 +223,7 @@ def test_killed_at_every_write(tmp_path: Path) -> None:
         first = first_agent(folder, limit)
         with suppress(KilledError):
             story(first)
-        found = find(str(folder), strict=True, boot_id="b")
+        found = read_checkpoints(str(folder), strict=True, boot_id="b")
         tasks = {
             each.info.task_id.value for framework in found.frameworks for run in framework.runs for each in run.tasks
         }
@@ -239,7 +239,7 @@ def test_killed_at_every_write(tmp_path: Path) -> None:
         for executor in list(second.adopted):
             second.agent.container_exited(executor.container_id, UNKNOWN_STATUS)
         assert second.agent.missing == set()
-        second.agent.registered(AGENT_ID, MASTER)
+        second.agent.on_registered(AGENT_ID, MASTER)
         statuses = second.acknowledge_all()
         terminal = [status.task_id.value for status in statuses if status.state in TERMINAL]
         assert len(terminal) == len(set(terminal))
@@ -269,21 +269,21 @@ def test_checkpoints_that_cannot_be_read(tmp_path: Path) -> None:
 
     corrupt(updates, b"nonsense\n" + good)
     with pytest.raises(RecoveryError) as refused:
-        find(str(tmp_path), strict=True, boot_id="b")
+        read_checkpoints(str(tmp_path), strict=True, boot_id="b")
     assert str(updates) in str(refused.value)
     assert "--no-strict" in str(refused.value)
     assert "set `strict: false`" in str(refused.value)
-    found = find(str(tmp_path), strict=False, boot_id="b")
+    found = read_checkpoints(str(tmp_path), strict=False, boot_id="b")
     assert [each.info.task_id.value for run in found.frameworks[0].runs for each in run.tasks] == ["a"]
 
     corrupt(updates.parent.parent.parent / "run.info", b"{")
-    assert len(find(str(tmp_path), strict=False, boot_id="b").frameworks[0].runs) == 1
+    assert len(read_checkpoints(str(tmp_path), strict=False, boot_id="b").frameworks[0].runs) == 1
     corrupt(next(tmp_path.rglob("slave.info")), b"")
-    assert find(str(tmp_path), strict=False, boot_id="b").info is None
+    assert read_checkpoints(str(tmp_path), strict=False, boot_id="b").info is None
 
 
 def info(resources: str, attributes: tuple[Attribute, ...] = (), **changes: Any) -> AgentInfo:
-    made = AgentInfo(hostname="h", resources=Resources.parse(resources).messages(), attributes=attributes)
+    made = AgentInfo(hostname="h", resources=Resources.parse(resources).to_messages(), attributes=attributes)
     return msgspec.structs.replace(made, **changes)
 
 
@@ -300,7 +300,7 @@ BEFORE = info("cpus:2;mem:10;ports:[1-9]", (text("rack", "r1"), ranges(1, 5)))
 
 def test_what_differs_is_named() -> None:
     now = info("cpus:3;mem:10;ports:[1-9]", (*BEFORE.attributes, text("zone", "z")))
-    assert (incompatible("equal", BEFORE, now) or "").splitlines() == [
+    assert (find_incompatibility("equal", BEFORE, now) or "").splitlines() == [
         "Incompatible agent info detected.",
         "resources: cpus:2; mem:10; ports:[1-9] -> cpus:3; mem:10; ports:[1-9]",
         'attributes: {"rack":"r1","x":"[1-5]"} -> {"rack":"r1","x":"[1-5]","zone":"z"}',
@@ -327,12 +327,12 @@ def test_the_policy_decides_which_reconfiguration_is_compatible(
     now: AgentInfo, equal: bool, additive: str | None
 ) -> None:
     before = msgspec.structs.replace(BEFORE, id=AGENT_ID)
-    problem = incompatible("equal", before, now)
+    problem = find_incompatibility("equal", before, now)
     assert (problem is None) == equal
     if problem:
         assert problem.startswith("Incompatible agent info detected.\n")
         assert ("--reconfiguration_policy=additive" in problem) == (additive is None)
-    problem = incompatible("additive", before, now)
+    problem = find_incompatibility("additive", before, now)
     assert (problem is None) == (additive is None)
     assert problem is None or (additive is not None and additive in problem)
 
@@ -345,22 +345,22 @@ def test_effects_come_in_order_and_after_what_was_written(tmp_path: Path) -> Non
         seen.append((name, line.read_bytes().count(b"\n")))
 
     async def use(journal: Journal) -> None:
-        journal.after(lambda: note("at once"))
+        journal.run_when_durable(lambda: note("at once"))
         journal.put("x/y", b"1")
         journal.add("x/log", b"a")
-        journal.after(lambda: note("first"))
+        journal.run_when_durable(lambda: note("first"))
 
         def second() -> None:
             note("second")
-            journal.after(lambda: note("fourth"))
+            journal.run_when_durable(lambda: note("fourth"))
             journal.put("x/y", b"2")
-            journal.after(lambda: note("fifth"))
+            journal.run_when_durable(lambda: note("fifth"))
 
-        journal.after(second)
-        journal.after(lambda: note("third"))
+        journal.run_when_durable(second)
+        journal.run_when_durable(lambda: note("third"))
 
     run_journal(tmp_path, use)
-    replay(line.parent)
+    replay_journal(line.parent)
     assert seen == [("at once", 0), ("first", 1), ("second", 1), ("third", 1), ("fourth", 2), ("fifth", 2)]
     assert (line.parent / "x" / "y").read_bytes() == b"2"
 
@@ -375,17 +375,17 @@ def test_a_container_that_ends_while_the_agent_stops_has_no_effect(tmp_path: Pat
         journal = Journal(str(tmp_path), errors.append)
         journal.register("A", b"{}")
         journal.put("x/early", b"1")
-        journal.after(lambda: effects.append("early"))
+        journal.run_when_durable(lambda: effects.append("early"))
         for _ in range(turns_before_closing):
             await asyncio.sleep(0)
         journal.close()
         journal.put("x/late", b"2")
-        journal.after(lambda: effects.append("late"))
+        journal.run_when_durable(lambda: effects.append("late"))
         await asyncio.sleep(0.01)
 
     asyncio.run(scenario())
     folder = tmp_path / META / "slaves" / "A"
-    replay(folder)
+    replay_journal(folder)
     assert (errors, effects, files(folder)) == ([], [], {"x/early": b"1"})
 
 
@@ -399,16 +399,16 @@ def files(folder: Path) -> dict[str, bytes]:
 
 def test_a_journal_is_replayed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Whatever of the files was written, and however far: after the replay they are what they were to be."""
-    monkeypatch.setattr(journal_module, "_LONG_BYTES", 600)
-    monkeypatch.setattr(journal_module, "_LATER_SECONDS", 0)
-    monkeypatch.setattr(journal_module, "_discard", lambda _: None)
-    renew = Journal._renew
+    monkeypatch.setattr(journal_module, "_ROTATE_BYTES", 600)
+    monkeypatch.setattr(journal_module, "_WRITE_DELAY_SECONDS", 0)
+    monkeypatch.setattr(journal_module, "_delete_old_journal", lambda _: None)
+    renew = Journal._rotate
 
     def slowly(journal: Journal) -> None:
         time.sleep(0.1)
         renew(journal)
 
-    monkeypatch.setattr(Journal, "_renew", slowly)
+    monkeypatch.setattr(Journal, "_rotate", slowly)
     folder = tmp_path / META / "slaves" / "A"
     random.seed(7)
 
@@ -442,17 +442,17 @@ def test_a_journal_is_replayed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
         if random.random() < 0.5:
             folder.joinpath(name).unlink()
     folder.joinpath("journal").write_bytes(journal + b'[["torn')
-    replay(folder)
+    replay_journal(folder)
     assert files(folder) == wanted
     assert not folder.joinpath("journal").exists()
 
     folder.joinpath("journal").write_bytes(b"nonsense\n" + journal)
     with pytest.raises(journal_module.JournalError, match="line 1"):
-        replay(folder)
+        replay_journal(folder)
 
 
 def test_a_found_agent_is_one_that_registered(tmp_path: Path) -> None:
-    found = find(str(tmp_path), strict=True, boot_id="b")
+    found = read_checkpoints(str(tmp_path), strict=True, boot_id="b")
     assert found == RecoveredState(None, [], (), rebooted=False)
     assert tmp_path.joinpath(META, "boot_id").read_text() == "b"
 
@@ -542,11 +542,11 @@ def test_changed_flags_after_a_reboot_and_another_start(tmp_path: Path) -> None:
 )
 def test_a_disk_that_was_resized(tmp_path: Path, given: str | None, policy: str, now: str, offered: str | None) -> None:
     """An agent goes on with its tasks where it found the disk by itself; where a flag names it, as in Apache Mesos."""
-    find(str(tmp_path), strict=True)
+    read_checkpoints(str(tmp_path), strict=True)
     first = Bench(checkpoint=True, store=Disk(tmp_path))
     before = info("cpus:2;mem:1024;disk:100")
     first.agent.info = before
-    first.agent.registered(AGENT_ID, MASTER)
+    first.agent.on_registered(AGENT_ID, MASTER)
     first.run(task("a"))
     resources = [f"--resources={given}"] if given else []
     words = ["--master=127.0.0.1:1", f"--work_dir={tmp_path}", f"--reconfiguration_policy={policy}", *resources]
@@ -556,9 +556,9 @@ def test_a_disk_that_was_resized(tmp_path: Path, given: str | None, policy: str,
             take_over(flags, info(now))
         return
     bench = Bench(checkpoint=True, store=Disk(tmp_path), found=take_over(flags, info(now)))
-    register = bench.agent.registration()
+    register = bench.agent.make_registration()
     assert register.agent.id == AGENT_ID
-    assert Resources.of(register.agent.resources) == Resources.parse(f"cpus:2;mem:1024;{offered}")
+    assert Resources.from_messages(register.agent.resources) == Resources.parse(f"cpus:2;mem:1024;{offered}")
     assert [running.task.task_id.value for running in register.tasks] == ["a"]
 
 
@@ -566,19 +566,19 @@ def test_tasks_of_several_frameworks(tmp_path: Path) -> None:
     first = first_agent(tmp_path)
     other = msgspec.structs.replace(first.framework, id=FrameworkID("framework-0001"), name="other")
     first.run(task("a"))
-    first.agent.from_master(agent_protocol.RunTasks(other, (task("a"),)))
+    first.agent.handle_master_message(agent_protocol.RunTasks(other, (task("a"),)))
     second = next_agent(tmp_path)
-    running = {each.framework_id.value: each.task.task_id.value for each in second.agent.registration().tasks}
+    running = {each.framework_id.value: each.task.task_id.value for each in second.agent.make_registration().tasks}
     assert running == {"framework-0000": "a", "framework-0001": "a"}
-    assert {each.name for each in second.agent.registration().frameworks} == {"fw", "other"}
+    assert {each.name for each in second.agent.make_registration().frameworks} == {"fw", "other"}
     one, two = second.adopted
     for executor in (one, two):
         found = second.agent.registry.find_container(executor.container_id)
         assert found
-        second.agent.subscribed(*found, Call.Subscribe((task("a"),)))
-    second.agent.from_master(agent_protocol.ShutdownFramework(FrameworkID("framework-0000")))
+        second.agent.on_executor_subscribed(*found, Call.Subscribe((task("a"),)))
+    second.agent.handle_master_message(agent_protocol.ShutdownFramework(FrameworkID("framework-0000")))
     assert [type_ for type_ in second.event_types() if type_ == "SHUTDOWN"] == ["SHUTDOWN"]
-    assert [each.framework_id.value for each in second.agent.registration().tasks] == ["framework-0001"]
+    assert [each.framework_id.value for each in second.agent.make_registration().tasks] == ["framework-0001"]
 
 
 def test_masters_wait_while_executors_come_back(tmp_path: Path) -> None:
@@ -611,9 +611,9 @@ def test_masters_wait_while_executors_come_back(tmp_path: Path) -> None:
 def test_reservations_and_volumes_are_kept(tmp_path: Path) -> None:
     first = first_agent(tmp_path)
     made = (volume("one"),)
-    first.agent.from_master(agent_protocol.Checkpoint(made))
-    assert first.kept == first.agent.registration().checkpointed == made
-    assert find(str(tmp_path), strict=True, boot_id="b").resources == made
+    first.agent.handle_master_message(agent_protocol.Checkpoint(made))
+    assert first.kept == first.agent.make_registration().checkpointed == made
+    assert read_checkpoints(str(tmp_path), strict=True, boot_id="b").resources == made
     flags, _ = load(
         AgentFlags, ["--master=127.0.0.1:1", f"--work_dir={tmp_path}", "--reconfiguration_policy=equal"], {}
     )
@@ -627,25 +627,25 @@ def test_reservations_and_volumes_are_kept(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("rebooted", [False, True])
 def test_a_shrunken_agent_keeps_its_id_and_claims_only_what_is_held(tmp_path: Path, rebooted: bool) -> None:
-    find(str(tmp_path), strict=True, boot_id="earlier" if rebooted else None)
+    read_checkpoints(str(tmp_path), strict=True, boot_id="earlier" if rebooted else None)
     first = Bench(checkpoint=True, store=Disk(tmp_path))
-    first.agent.from_master(agent_protocol.Checkpoint((volume("one"),)))
-    first.run(msgspec.structs.replace(task("a"), resources=Resources.parse("cpus:2").messages()))
+    first.agent.handle_master_message(agent_protocol.Checkpoint((volume("one"),)))
+    first.run(msgspec.structs.replace(task("a"), resources=Resources.parse("cpus:2").to_messages()))
     flags, _ = load(AgentFlags, ["--master=127.0.0.1:1", f"--work_dir={tmp_path}"], {})
     smaller = msgspec.structs.replace(info("cpus:1;disk:10"), hostname="renamed", port=first.agent.info.port)
     agent = Bench(checkpoint=True, store=Disk(tmp_path), found=take_over(flags, smaller)).agent
 
     cpus = 1 if rebooted else 2
-    claimed = Resources.of(agent.registration().agent.resources)
+    claimed = Resources.from_messages(agent.make_registration().agent.resources)
     assert (agent.info.id, agent.info.hostname) == (AGENT_ID, "renamed")
     assert claimed == Resources.parse(f"cpus:{cpus};disk:64")
-    reasons = {item.id: item.reason for item in shortfalls(agent.real_resources, claimed)}
+    reasons = {item.id: item.reason for item in find_shortfalls(agent.real_resources, claimed)}
     assert reasons["disk"] == "tasks and reservations need 64 MB, but the agent has 10 MB"
     assert not agent.release_claims()
 
-    agent.from_master(agent_protocol.Checkpoint(()))
+    agent.handle_master_message(agent_protocol.Checkpoint(()))
     assert agent.release_claims()
-    assert Resources.of(agent.info.resources) == Resources.parse(f"cpus:{cpus};disk:10")
+    assert Resources.from_messages(agent.info.resources) == Resources.parse(f"cpus:{cpus};disk:10")
 
 
 def test_only_an_agent_without_tasks_may_change_its_port(tmp_path: Path) -> None:

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from mesosctl.runtime.agent.checkpoint import META
-from mesosctl.runtime.agent.journal import Journal, replay
-from mesosctl.runtime.agent.recovery import find
+from mesosctl.runtime.agent.journal import Journal, replay_journal
+from mesosctl.runtime.agent.recovery import read_checkpoints
 from mesosctl.runtime.agent.reserve import INODES, SIZE, Reserve
 from mesosctl.shared.disk_space import DiskSpace
 from tests.unit.agent.restarts import first_agent, run_journal
@@ -73,7 +73,7 @@ def test_a_line_that_a_full_disk_cut_off_is_written_again(tmp_path: Path, monkey
     assert failures == []
     folder = tmp_path / META / "slaves" / "A"
     assert folder.joinpath("journal").read_bytes().count(b"\n") == 1
-    replay(folder)
+    replay_journal(folder)
     assert folder.joinpath("a").read_bytes() == b"1"
 
 
@@ -84,8 +84,8 @@ def test_a_reboot_is_known_until_all_is_written(tmp_path: Path, monkeypatch: pyt
         raise OSError(errno.ENOSPC, "No space left on device")
 
     with monkeypatch.context() as patched:
-        patched.setattr("mesosctl.runtime.agent.recovery.checkpoint_reader.replay", full)
+        patched.setattr("mesosctl.runtime.agent.recovery.checkpoint_reader.replay_journal", full)
         with pytest.raises(OSError, match="No space left"):
-            find(str(tmp_path), strict=True, boot_id="next")
-    assert find(str(tmp_path), strict=True, boot_id="next").rebooted
-    assert not find(str(tmp_path), strict=True, boot_id="next").rebooted
+            read_checkpoints(str(tmp_path), strict=True, boot_id="next")
+    assert read_checkpoints(str(tmp_path), strict=True, boot_id="next").rebooted
+    assert not read_checkpoints(str(tmp_path), strict=True, boot_id="next").rebooted

@@ -44,8 +44,8 @@ async def call(
 
 def test_executors_show_their_tokens() -> None:
     async def check(web: Web, session: aiohttp.ClientSession, container_id: str) -> None:
-        own = TOKENS.token(FRAMEWORK_ID.value, "a", container_id)
-        other = TOKENS.token(FRAMEWORK_ID.value, "a", "another container")
+        own = TOKENS.issue_token(FRAMEWORK_ID.value, "a", container_id)
+        other = TOKENS.issue_token(FRAMEWORK_ID.value, "a", "another container")
         for token, expected in ((None, 401), ("nonsense", 401), (other, 403), (own, 202)):
             headers = {"Authorization": f"Bearer {token}"} if token else {}
             status, _, answered = await web.post(session, update(), Content_Type=MediaType.JSON, **headers)
@@ -60,7 +60,7 @@ def test_executors_show_their_tokens() -> None:
 
 def test_executors_touch_their_own_containers_only() -> None:
     async def check(web: Web, session: aiohttp.ClientSession, container_id: str) -> None:
-        own = f"Bearer {TOKENS.token(FRAMEWORK_ID.value, 'a', container_id)}"
+        own = f"Bearer {TOKENS.issue_token(FRAMEWORK_ID.value, 'a', container_id)}"
         for kind in NESTED:
             for root, expected in ((container_id, 404), ("another", 403)):
                 fields = {"container_id": {"value": "child", "parent": {"value": root}}}

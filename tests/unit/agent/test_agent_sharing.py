@@ -34,7 +34,7 @@ def test_hanging_downloads_of_one_app_delay_no_other() -> None:
         shares, network = Shares(2), asyncio.Event()
 
         async def download(app: str) -> None:
-            async with shares.turn(app):
+            async with shares.take_slot(app):
                 started[app] += 1
                 await network.wait()
 
@@ -49,12 +49,12 @@ def test_hanging_downloads_of_one_app_delay_no_other() -> None:
 
 
 def test_an_image_is_private_to_the_groups_that_pulled_it_with_their_own_login(tmp_path: Path) -> None:
-    PrivateImages(str(tmp_path)).admit("private", "/b/img", was_cached=False)
+    PrivateImages(str(tmp_path)).record_private_pull("private", "/b/img", was_cached=False)
     images = PrivateImages(str(tmp_path))
-    images.admit("from a bundle", "/b/img", was_cached=True)
+    images.record_private_pull("from a bundle", "/b/img", was_cached=True)
     assert [images.may_use("private", app) for app in ("/b/eu/other", "/a/img", "/bb")] == [True, False, False]
     assert images.may_use("from a bundle", "/a/img")
-    images.publish("private")
+    images.record_public_pull("private")
     assert images.may_use("private", "/a/img")
 
 
@@ -81,14 +81,14 @@ def test_all_servers_hide_the_same_values() -> None:
         "labels": {"source": url},
     }
     reader = LoginEntry(name="reader", kind="read")
-    shown = msgspec.json.decode(asyncio.run(of_marathon.redacted(msgspec.json.encode(app), reader)))
+    shown = msgspec.json.decode(asyncio.run(of_marathon.redact_json(msgspec.json.encode(app), reader)))
     messages = (
         Environment.Variable(name="TOKEN", value="SECRET"),
         Parameter("log-opt", "splunk-token=SECRET"),
         CommandInfo.URI(url),
         Label("source", url),
     )
-    values = [message.value for message in of_mesos.redacted(messages)]
+    values = [message.value for message in of_mesos.redact_secrets(messages)]
     assert values == ["****", "****", *["http://****@example.com/x.tgz?****"] * 2]
     parameter = shown["container"]["docker"]["parameters"][0]
     assert [shown["env"]["TOKEN"], parameter["value"], shown["fetch"][0]["uri"], shown["labels"]["source"]] == values

@@ -45,25 +45,25 @@ def test_one_look_at_the_processes_of_the_host_is_enough_for_all(session: int, m
     looks = []
     listdir = os.listdir
     monkeypatch.setattr(os, "listdir", lambda path: looks.append(path) or listdir(path))
-    found = processes.usages([session, os.getpid(), 2**22 + 1])
+    found = processes.measure_sessions([session, os.getpid(), 2**22 + 1])
     assert looks == ["/proc"]
     assert found.keys() == {session, os.getpid()}
     assert found[session].resident_bytes > 0
-    assert len(processes.members(session)) == 2
+    assert len(processes.find_members(session)) == 2
 
 
 def test_containers_are_read_in_another_thread_and_what_cannot_be_read_is_unknown(session: int) -> None:
     threads = set()
 
     class Counting(Isolator):
-        def usage(self, container_id: str) -> Json:
+        def read_usage(self, container_id: str) -> Json:
             threads.add(threading.current_thread())
             if container_id == "b":
                 raise FileNotFoundError
             return {"threads": 3}
 
     containerizer = MesosContainerizer([Counting()], AsyncMock(), SimulatedClock(), AsyncMock())
-    found = asyncio.run(containerizer.usage([executor("a", session), executor("b", 2**22 + 1)]))
+    found = asyncio.run(containerizer.read_usage([executor("a", session), executor("b", 2**22 + 1)]))
     assert threading.main_thread() not in threads
     assert (found["a"].threads, found["b"]) == (3, ResourceStatistics(timestamp=0.0))
     assert found["a"].mem_rss_bytes

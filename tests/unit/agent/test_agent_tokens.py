@@ -31,7 +31,7 @@ CLAIMS = {"fid": "f", "eid": "e", "cid": "c"}
 
 def test_a_token_identifies_its_executor() -> None:
     tokens = Tokens(KEY)
-    for token in (tokens.token("f", "e", "c"), signed(HEADER, CLAIMS)):
+    for token in (tokens.issue_token("f", "e", "c"), signed(HEADER, CLAIMS)):
         found = tokens.principal(token)
         assert found
         assert found.container_id == "c"

@@ -41,7 +41,7 @@ class Crash(BaseException):
 
 
 class Host:
-    """An agent's volumes on one disk, changed in the order of `Agent.from_master`."""
+    """An agent's volumes on one disk, changed in the order of `Agent.handle_master_message`."""
 
     def __init__(self, folder: Path, kind: str = "root", retention: float = WEEK) -> None:
         self.folder, self.work_dir = folder, str(folder / "work")
@@ -95,10 +95,10 @@ class Host:
         self.checkpoint(id)
         self.write(id, files)
         self.checkpoint()
-        return self.keeper.trash.entries(EntryState.KEPT)[-1]
+        return self.keeper.trash.list_entries(EntryState.KEPT)[-1]
 
     def trash(self) -> list[dict[str, str]]:
-        return [files_in(entry.path) for entry in self.keeper.trash.entries(EntryState.KEPT)]
+        return [files_in(entry.path) for entry in self.keeper.trash.list_entries(EntryState.KEPT)]
 
     def sweep(self) -> None:
         asyncio.run(self.keeper.sweep())
@@ -157,12 +157,12 @@ def test_a_mount_disk_gets_no_volume_while_it_holds_trash(tmp_path: Path, in_one
     host.checkpoint("two")
     assert "restore or purge it" in host.unusable[0].reason
     assert host.trash() == [DATA]
-    assert host.keeper.trash.occupied_disks() == {tmp_path / "disk"}
+    assert host.keeper.trash.list_occupied_disks() == {tmp_path / "disk"}
     host.now += WEEK
     host.checkpoint("two")
     assert not host.unusable
     assert not list(host.path("two").iterdir())
-    assert not host.keeper.trash.occupied_disks()
+    assert not host.keeper.trash.list_occupied_disks()
 
 
 def test_a_mount_disk_without_a_trash_changes_hands_empty(tmp_path: Path) -> None:
@@ -344,19 +344,19 @@ def test_an_entry_that_was_deleted_early_is_remembered_until_it_would_have_expir
     evicted, purged = host.destroyed("a"), host.destroyed("b")
     host.keeper.trash.condemn(purged)
     for kind in (Kind.CACHED_FILE, Kind.TRASH):
-        (garbage,) = asyncio.run(host.keeper.garbage(kind))
+        (garbage,) = asyncio.run(host.keeper.list_garbage(kind))
         asyncio.run(garbage.remove())
 
     host.restart()
-    assert [(gone.entry, gone.deleted) for gone in host.keeper.evictions.current()] == [(evicted.id, host.now)]
+    assert [(gone.entry, gone.deleted) for gone in host.keeper.evictions.list_current()] == [(evicted.id, host.now)]
     host.now += WEEK
-    assert not host.keeper.evictions.current()
+    assert not host.keeper.evictions.list_current()
 
 
 def test_an_entry_that_is_claimed_or_restored_meanwhile_is_not_collected(tmp_path: Path) -> None:
     host = Host(tmp_path)
     waiting, restored = host.destroyed("a"), host.destroyed("b")
-    listed = asyncio.run(host.keeper.garbage(Kind.TRASH))
+    listed = asyncio.run(host.keeper.list_garbage(Kind.TRASH))
     assert len(listed) == 2
 
     host.keeper.trash.claim(waiting, "a")
@@ -373,7 +373,7 @@ def test_a_deep_entry_of_the_trash_expires_although_an_older_one_cannot_be_delet
     host = Host(tmp_path)
     stuck, deep = host.destroyed("a"), host.destroyed("b")
     nest(deep.path)
-    assert deep.used().inodes > DEPTH
+    assert deep.measure_size().inodes > DEPTH
     condemn = host.keeper.trash.condemn
 
     def fail_for_one(entry):
@@ -390,7 +390,7 @@ def test_a_deep_entry_of_the_trash_expires_although_an_older_one_cannot_be_delet
 def test_the_trash_of_a_mount_disk_is_not_collected(tmp_path: Path) -> None:
     host = Host(tmp_path, "mount")
     host.destroyed()
-    assert asyncio.run(host.keeper.garbage(Kind.TRASH)) == []
+    assert asyncio.run(host.keeper.list_garbage(Kind.TRASH)) == []
 
 
 class Routes:
@@ -401,7 +401,7 @@ class Routes:
         self.entry = host.destroyed().id
         host.checkpoint("two")
         host.write("two", {"a": "newer"})
-        web.agent.from_master(agent_protocol.Checkpoint(host.checkpointed))
+        web.agent.handle_master_message(agent_protocol.Checkpoint(host.checkpointed))
 
     async def ask(self, path: str, body: object = None, login: str | None = OPS) -> tuple[int, Any]:
         method, headers = "GET" if body is None else "POST", {"Authorization": login} if login else {}
@@ -450,7 +450,7 @@ def test_received_data_replace_those_of_a_volume_with_its_owner_and_mode(tmp_pat
     assert entry.inbox.parent.stat().st_mode & 0o077 == 0
     host.restart()
     host.sweep()
-    (entry,) = host.keeper.trash.entries(EntryState.RECEIVING)
+    (entry,) = host.keeper.trash.list_entries(EntryState.RECEIVING)
 
     host.keeper.trash.complete(entry)
     host.keeper.restore(entry, host.volume("db"))
@@ -494,13 +494,13 @@ def test_wrong_requests_change_nothing(tmp_path: Path) -> None:
 
 def test_only_permitted_operators_see_and_change_the_trash(tmp_path: Path) -> None:
     async def check(routes: Routes) -> None:
-        executor = f"Bearer {TOKENS.token('framework', 'executor', 'container')}"
+        executor = f"Bearer {TOKENS.issue_token('framework', 'executor', 'container')}"
         for login, status in ((None, 401), (executor, 401), (GUEST, 403)):
             assert await routes.restore(login, replace=True) == status
             assert (await routes.ask("/trash/purge", {"entry": routes.entry}, login))[0] == status
             assert (await routes.ask("/trash/receive", {"volume": "two"}, login))[0] == status
         assert [(await routes.ask("/volumes", login=login))[0] for login in (None, executor)] == [401, 401]
-        routes.host.keeper.evictions.note(routes.host.keeper.trash.entries(EntryState.KEPT)[0])
+        routes.host.keeper.evictions.record_eviction(routes.host.keeper.trash.list_entries(EntryState.KEPT)[0])
         nothing = {"retention": WEEK, "volumes": [], "trash": [], "deleted_early": []}
         assert await routes.ask("/volumes", login=GUEST) == (200, nothing)
         _, listing = await routes.ask("/volumes?measure=true")

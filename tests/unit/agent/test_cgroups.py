@@ -10,9 +10,9 @@ import pytest
 from mesosctl.runtime.agent.containerizer import memory_protection
 from mesosctl.runtime.agent.containerizer.base import MB, Holding
 from mesosctl.runtime.agent.containerizer.cgroup_isolators import CpuIsolator, MemoryIsolator
-from mesosctl.runtime.agent.containerizer.cgroups import ContainerGroups, Hierarchy, hierarchies
+from mesosctl.runtime.agent.containerizer.cgroups import ContainerGroups, Hierarchy, parse_hierarchies
 from mesosctl.runtime.agent.host import agent_key
-from mesosctl.runtime.process.control_groups import memory_statistics
+from mesosctl.runtime.process.control_groups import read_memory_statistics
 from mesosctl.runtime.protocol.tasks import TaskStatus
 
 HELD = Holding(cpus=0.5, memory=64 * MB, disk=0)
@@ -33,7 +33,7 @@ def test_hierarchies_of_both_versions(tmp_path: Path) -> None:
 31 24 0:27 / {unified} rw - cgroup2 cgroup2 rw
 32 24 0:28 / /elsewhere/pids rw - cgroup cgroup rw,pids
 """
-    found = hierarchies(mounts, str(tmp_path))
+    found = parse_hierarchies(mounts, str(tmp_path))
     assert found["cpu"] == found["cpuacct"] == Hierarchy(tmp_path / "cpu,cpuacct", 1)
     assert found["memory"] == Hierarchy(unified, 2)
     assert "pids" not in found
@@ -49,8 +49,8 @@ def test_two_agents_share_no_group(tmp_path: Path) -> None:
     first = ContainerGroups(Hierarchy(tmp_path, 1), "mesos", "/a", "cpu")
     second = ContainerGroups(Hierarchy(tmp_path, 1), "mesos", "/b", "cpu")
     first.path("c").mkdir()
-    assert first.names() == {"c"}
-    assert second.names() == set()
+    assert first.list_container_ids() == {"c"}
+    assert second.list_container_ids() == set()
 
 
 @pytest.mark.parametrize(
@@ -104,10 +104,10 @@ def test_out_of_memory_kills_are_reported(tmp_path: Path) -> None:
     isolator = MemoryIsolator(made)
     isolator.update("c", HELD)
     made.write("c", "memory.events", "low 0\nmax 3\noom 0\noom_kill 0\n")
-    assert isolator.limitation("c") is None
+    assert isolator.find_exceeded_limit("c") is None
     made.write("c", "memory.events", "oom_kill 1\n")
     made.write("c", "memory.peak", 63 * MB)
-    ending = isolator.limitation("c")
+    ending = isolator.find_exceeded_limit("c")
     assert ending is not None
     assert ending.reason is TaskStatus.Reason.REASON_CONTAINER_LIMITATION_MEMORY
     assert ending.message == "Memory limit exceeded: Requested: 64MB Maximum Used: 63MB"
@@ -124,7 +124,7 @@ def test_groups_are_found_where_they_were_made_whatever_the_flags(tmp_path: Path
     tmp_path.joinpath("mesos.slice", "0123456789abcdef").mkdir()  # as the driver cgroupfs names a container
 
     for agent in (before, after):
-        assert agent.names() == {"c", "new"}
+        assert agent.list_container_ids() == {"c", "new"}
         assert agent.path("c").parent.parent == tmp_path / "mesos"
         assert agent.path("new").parent == tmp_path / "mesos.slice"
         assert agent.path("new/nested-a").parent == agent.path("new")
@@ -136,7 +136,7 @@ def test_a_container_that_started_without_a_weight_gets_none(tmp_path: Path, ver
     isolator = CpuIsolator(sliced(tmp_path, version, "cpu"), enable_cfs=False)
 
     isolator.update("c", HELD)
-    isolator.nest("c/nested-a", HELD)
+    isolator.prepare_nested("c/nested-a", HELD)
 
     assert not list(earlier.path("c").iterdir())
     assert not list(tmp_path.glob("mesos.slice/*-c"))
@@ -185,7 +185,7 @@ def test_a_container_keeps_the_rule_for_swap_that_it_started_with(
     MemoryIsolator(made, limit_swap=is_limited).update("c", HELD)
     assert made.read("c", file) == (str(factor * 64 * MB) if is_limited else unlimited)
 
-    MemoryIsolator(made, limit_swap=not is_limited).limit("c", Holding(1, 128 * MB, 0), first=False)
+    MemoryIsolator(made, limit_swap=not is_limited).set_limits("c", Holding(1, 128 * MB, 0), first=False)
     assert made.read("c", file) == (str(factor * 128 * MB) if is_limited else unlimited)
 
 
@@ -203,7 +203,7 @@ def test_the_memory_protection_of_an_earlier_release_is_removed_from_our_groups_
     for group in (*ours, *foreign):
         tmp_path.joinpath(group).mkdir()
         tmp_path.joinpath(group, "memory.low").write_text("4096\n")
-    monkeypatch.setattr(memory_protection, "host_hierarchies", lambda below: {"memory": Hierarchy(tmp_path, 2)})
+    monkeypatch.setattr(memory_protection, "find_host_hierarchies", lambda below: {"memory": Hierarchy(tmp_path, 2)})
     monkeypatch.setattr(memory_protection, "UNITS", tmp_path)
     monkeypatch.setattr(memory_protection, "_tell_systemd", told.append)
 
@@ -225,5 +225,5 @@ def test_the_memory_protection_of_an_earlier_release_is_removed_from_our_groups_
 def test_shared_memory_is_not_counted_as_the_cache_of_files(tmp_path: Path, files: dict[str, str]) -> None:
     for name, content in files.items():
         tmp_path.joinpath(name).write_text(content)
-    found = memory_statistics(tmp_path)
+    found = read_memory_statistics(tmp_path)
     assert [found[f"mem_{kind}_bytes"] for kind in ("rss", "anon", "file", "swap")] == [5, 105, 30, 20]

@@ -14,7 +14,7 @@ from mesosctl.runtime.process import spawn
     ids=["exit code", "SIGTERM", "SIGKILL"],
 )
 def test_it_exits_with_the_same_code_or_by_the_same_signal(wait_status, exit_code):
-    process = multiprocessing.get_context("spawn").Process(target=spawn._end_as, args=(wait_status,))
+    process = multiprocessing.get_context("spawn").Process(target=spawn._exit_with_status, args=(wait_status,))
     process.start()
     process.join()
 

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.runtime.marathon.api.unprivileged import lifted_memory, privileges
+from mesosctl.runtime.marathon.api.unprivileged import find_excessive_memory, find_privileged_fields
 from mesosctl.shared.marathon_model import (
     App,
     AppVersionInfo,
@@ -92,7 +92,7 @@ def test_deploy_gets_new_vips_only_in_its_groups_and_keeps_those_it_has(run: Run
 )
 def test_only_an_admin_lifts_a_memory_limit(before: Any, after: dict[str, Any], field: str | None) -> None:
     old = parse_app(app("/a") | before) if before else None
-    violations = lifted_memory(old, parse_app(app("/a") | after))
+    violations = find_excessive_memory(old, parse_app(app("/a") | after))
     assert [violation.path for violation in violations] == ([field] if field else [])
 
 
@@ -113,10 +113,10 @@ def test_the_limit_on_memory_holds_for_pods_and_through_the_api(run: Run) -> Non
 def test_deploy_may_mount_only_the_apps_own_volume(host_path: str, is_allowed: bool) -> None:
     mount = {"containerPath": "/var/lib/db", "hostPath": host_path, "mode": "RW"}
     spec = parse_app(docker([VOLUME, mount], parameters=CONFINED) | {"user": "tasks"})
-    refused = [violation.path for violation in privileges(spec, "tasks")]
+    refused = [violation.path for violation in find_privileged_fields(spec, "tasks")]
     assert refused == ([] if is_allowed else ["/container/volumes(1)/hostPath"])
 
 
 def test_a_pod_may_not_name_root_even_if_its_containers_do_not_use_it() -> None:
     spec = parse_pod(pod("/a", user="tasks") | {"user": "root"})
-    assert [violation.path for violation in privileges(spec, "tasks")] == ["/user"]
+    assert [violation.path for violation in find_privileged_fields(spec, "tasks")] == ["/user"]

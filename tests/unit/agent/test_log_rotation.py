@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.runtime.agent.log_rotation import Limit, equal_limits, rotate
+from mesosctl.runtime.agent.log_rotation import Limit, make_equal_limits, rotate
 
 
 @pytest.fixture
@@ -23,7 +23,7 @@ def contents(folder: Path) -> dict[str, bytes]:
 
 
 def test_the_number_of_files_includes_the_current_one(sandbox: Path) -> None:
-    limit = equal_limits(4, 3)["stdout"]
+    limit = make_equal_limits(4, 3)["stdout"]
     with (sandbox / "stdout").open("ab", buffering=0) as output:
         for text in (b"aaaa", b"bbbb", b"cc", b"ccc", b"d"):
             output.write(text)

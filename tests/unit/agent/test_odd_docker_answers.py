@@ -28,7 +28,7 @@ def test_finished_containers_are_removed_by_name_or_else_by_id(tmp_path, odd, re
 
     async def remove_finished(engine):
         owner = DockerGarbage(engine, ImagePruner(engine, str(tmp_path), None, float), str(tmp_path), dict, float)
-        for garbage in await owner.garbage(Kind.CONTAINER):
+        for garbage in await owner.list_garbage(Kind.CONTAINER):
             await garbage.remove()
 
     with_engine(tmp_path, fake, remove_finished)
@@ -41,7 +41,7 @@ def test_an_answer_of_the_wrong_shape_is_a_failed_call(tmp_path, answer):
     fake.answers = dict.fromkeys(("info", "images/json", "containers/json"), answer)
 
     async def call_each(engine):
-        for call in (engine.info, engine.images, engine.images_in_use):
+        for call in (engine.info, engine.list_images, engine.list_images_in_use):
             with pytest.raises(EngineError, match="unexpected answer"):
                 await call()
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 import mesosctl.runtime
-from mesosctl.runtime.agent.containerizer.login import login_of_task
-from mesosctl.runtime.agent.fetching import _last_line
+from mesosctl.runtime.agent.containerizer.login import find_task_login
+from mesosctl.runtime.agent.fetching import _read_last_error_line
 from mesosctl.runtime.agent.sandbox import link_within, open_output
 from mesosctl.runtime.http.files import Files
 from mesosctl.runtime.sandbox_files import open_in_sandbox
@@ -80,8 +80,8 @@ def sandbox(tmp_path: Path) -> Path:
 def test_only_a_regular_file_is_opened(sandbox: Path, tmp_path: Path, plant: Callable[[Path, Path], None]) -> None:
     for name in ("stderr", ".dockercfg"):
         plant(sandbox / name, tmp_path / "host" / name)
-    assert _last_line(str(sandbox)) == "the fetcher failed"
-    assert login_of_task("image", str(sandbox), None) is None
+    assert _read_last_error_line(str(sandbox)) == "the fetcher failed"
+    assert find_task_login("image", str(sandbox), None) is None
     with pytest.raises(OSError, match="stderr"):
         open_output(str(sandbox), "stderr", None)
 

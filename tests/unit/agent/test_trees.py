@@ -85,7 +85,7 @@ def test_a_deep_sandbox_is_deleted_like_any_other(tmp_path, is_starting):
     sandboxes = SandboxGc(str(tmp_path), WEEK, bench.clock, bench.agent.registry, Disk(tmp_path))
 
     if is_starting:
-        (garbage,) = asyncio.run(sandboxes.garbage(Kind.OLD_SANDBOX))
+        (garbage,) = asyncio.run(sandboxes.list_garbage(Kind.OLD_SANDBOX))
         asyncio.run(garbage.remove())
     else:
         asyncio.run(sandboxes.expire())

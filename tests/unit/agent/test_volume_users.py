@@ -8,7 +8,7 @@ from base64 import b64encode
 
 import pytest
 
-from mesosctl.runtime.agent.containerizer.docker_user import unprivileged_user
+from mesosctl.runtime.agent.containerizer.docker_user import choose_unprivileged_user
 from mesosctl.runtime.agent.records import LaunchError
 from mesosctl.runtime.agent.volume_owner import give_volume
 from mesosctl.runtime.docker.image_accounts import parse_accounts
@@ -76,21 +76,21 @@ def test_the_accounts_of_an_image_get_into_its_volume_but_not_those_of_tasks():
     ("user", "ids"), [("1000", (1000, 0)), ("postgres", (999, 998)), ("", ACCOUNT), ("toor", ACCOUNT)]
 )
 def test_an_unprivileged_container_runs_as_its_image_s_user_unless_that_is_root(user, ids):
-    chosen = unprivileged_user("", image(user), ACCOUNT, setuid_works=False)
+    chosen = choose_unprivileged_user("", image(user), ACCOUNT, setuid_works=False)
     assert (chosen.ids, bool(chosen.remark)) == (ids, ids == ACCOUNT)
 
 
 @pytest.mark.parametrize("user", ["toor", "00", "0:5", "+0", "stranger", "4294967296"])
 def test_no_spelling_of_root_is_granted(user):
     with pytest.raises(LaunchError, match="Cannot run as user"):
-        unprivileged_user(user, image(), ACCOUNT, setuid_works=False)
+        choose_unprivileged_user(user, image(), ACCOUNT, setuid_works=False)
 
 
 def test_ids_of_the_host_are_refused_where_setuid_programs_work():
-    assert unprivileged_user(str(FIRST), image(), ACCOUNT, setuid_works=True).ids == FIRST
+    assert choose_unprivileged_user(str(FIRST), image(), ACCOUNT, setuid_works=True).ids == FIRST
     for user in ("1:41001", "41001:0"):
         with pytest.raises(LaunchError, match=r"hardening\.no_new_privileges"):
-            unprivileged_user(user, image(), ACCOUNT, setuid_works=True)
+            choose_unprivileged_user(user, image(), ACCOUNT, setuid_works=True)
 
 
 @pytest.mark.needs(needs.ROOT)

@@ -11,7 +11,7 @@ from unittest.mock import AsyncMock
 
 import aiohttp
 
-from mesosctl.runtime.agent.endpoints import routes
+from mesosctl.runtime.agent.endpoints import make_routes
 from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams
 from mesosctl.runtime.agent.nested import NestedContainers
 from mesosctl.runtime.agent.program import PREFIX
@@ -19,7 +19,7 @@ from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.http.authentication import Authentication
-from mesosctl.runtime.http.server import application, serve
+from mesosctl.runtime.http.server import create_application, serve
 from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID, TaskID
 from mesosctl.runtime.protocol.codec import encode
 from mesosctl.runtime.protocol.executor import Call, Event
@@ -43,8 +43,8 @@ class Web(Bench):
         self.url = ""
         self.asked: Authentication | None = None
 
-    def to_executor(self, container_id: str, event: Event) -> None:
-        super().to_executor(container_id, event)
+    def send_to_executor(self, container_id: str, event: Event) -> None:
+        super().send_to_executor(container_id, event)
         self.streams.send(container_id, event)
 
     async def post(
@@ -60,7 +60,9 @@ class Web(Bench):
 async def running(web: Web) -> AsyncIterator[aiohttp.ClientSession]:
     port = free_port()
     address = ServerAddress("127.0.0.1", port, "127.0.0.1", port, "localhost")
-    app = application(PREFIX, routes(web.agent, web.api, web.nested, web.volumes, web.flags, address, web.clock, usage))
+    app = create_application(
+        PREFIX, make_routes(web.agent, web.api, web.nested, web.volumes, web.flags, address, web.clock, usage)
+    )
     if web.asked:
         app.middlewares.append(web.asked.middleware())
     runner = await serve(app, "127.0.0.1", port)

@@ -33,7 +33,7 @@ SOURCES = [
 
 def state_of(bench: Bench) -> Any:
     address = ServerAddress("127.0.0.1", 5051, "127.0.0.1", 5051, "a1")
-    return msgspec.json.decode(msgspec.json.encode(views.state(bench.agent, address, {"work_dir": "/w"}, 0.0)))
+    return msgspec.json.decode(msgspec.json.encode(views.state_view(bench.agent, address, {"work_dir": "/w"}, 0.0)))
 
 
 @pytest.mark.parametrize("source", SOURCES)
@@ -51,8 +51,8 @@ def test_an_unregistered_agent_reports_its_volume_where_it_keeps_it(source: Sour
     bench = Bench()
     plain = msgspec.structs.replace(disk, disk=Resource.DiskInfo(source=source) if source else None)
     bench.agent.info = msgspec.structs.replace(bench.agent.info, resources=(plain,))
-    bench.agent.from_master(agent_protocol.Checkpoint((volume,)))
-    bench.agent.disconnected()
+    bench.agent.handle_master_message(agent_protocol.Checkpoint((volume,)))
+    bench.agent.on_disconnected()
     (reported,) = report_of("a1", state_of(bench), "/unused").volumes
     assert (reported.host, reported.app, reported.container_path, reported.megabytes) == ("a1", "/shop/db", "data", 64)
     assert reported.path == str(volume_path("/w", volume))

@@ -16,7 +16,7 @@ from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory.load import read_bytes
 from mesosctl.resources.types import Packages
 from mesosctl.runtime.ingress import pem
-from mesosctl.runtime.ingress.acme.dehydrated import OrderError, failure, may_repeat
+from mesosctl.runtime.ingress.acme.dehydrated import OrderError, may_repeat, parse_failure
 from mesosctl.runtime.ingress.acme.renewal import DAY, HOUR, MINUTE, CertificateRenewal
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
 from mesosctl.security import certificates, vault
@@ -144,19 +144,19 @@ def test_the_old_certificate_is_served_until_another_server_has_issued_one(host)
     assert host.renewal.select([SHOP], host.settings.acme) == before != {}
     host.configure(directory=DIRECTORY)
     assert host.after(HOUR) == []
-    assert host.renewal.report()[0]["failure"] == ""
+    assert host.renewal.make_status()[0]["failure"] == ""
 
 
 def test_a_wrong_clock_does_not_use_up_the_rate_limit(host):
     host.server_is_behind = LIFETIME
     assert (host.after(0), host.after(DAY - 1)) == ([SHOP], [])
-    assert "clock" in host.renewal.report()[0]["reason"]
+    assert "clock" in host.renewal.make_status()[0]["reason"]
 
 
 def test_nothing_is_ordered_that_could_not_be_stored(host):
     host.settings.acme_dir.touch()
     assert host.after(0) == []
-    assert host.renewal.report()[0]["failure"] == "host"
+    assert host.renewal.make_status()[0]["failure"] == "host"
 
 
 def test_a_removed_app_keeps_its_certificate_until_it_has_expired(host):
@@ -231,7 +231,7 @@ def test_a_chain_is_usable_only_with_its_key_and_for_its_name(has_memfd, monkeyp
     ],
 )
 def test_the_reason_is_taken_from_the_messages_of_dehydrated(messages, expected):
-    error = failure(messages)
+    error = parse_failure(messages)
     assert (error.kind, str(error), error.retry_after) == expected
 
 
@@ -246,7 +246,7 @@ def test_a_long_reason_is_cut_but_keeps_its_link_whole(words):
 def test_an_unexpected_error_is_reported_and_not_repeated_for_a_day(host):
     host.errors[SHOP] = AttributeError("no such function")
     assert host.after(0) == [SHOP]
-    (report,) = host.renewal.report()
+    (report,) = host.renewal.make_status()
     assert (report["failure"], report["reason"]) == ("host", "unexpected error: AttributeError('no such function')")
     assert host.after(DAY - HOUR) == []
     assert host.after(2 * HOUR) == [SHOP]

@@ -13,7 +13,7 @@ from aiohttp.test_utils import TestServer
 from mesosctl import tasks
 from mesosctl.distribution.offline import requirements
 from mesosctl.model import Role
-from mesosctl.runtime.ingress.feed import RouteFeed, usable
+from mesosctl.runtime.ingress.feed import RouteFeed, select_upstreams
 from mesosctl.runtime.ingress.settings import IngressSettings
 from mesosctl.security import certificates, vault
 from mesosctl.shared.marathon_model import Group, put
@@ -133,8 +133,8 @@ def test_tasks_keep_their_traffic_while_their_health_is_unknown():
     old, new, gone = (
         Upstream(id, "h", 1, state) for id, state in zip("abc", ("unknown", "unknown", "unreachable"), strict=True)
     )
-    assert usable((old, new, gone), {"a", "c"}) == [old]
-    assert usable((new, gone), {"a", "c"}) == [gone]
+    assert select_upstreams((old, new, gone), {"a", "c"}) == [old]
+    assert select_upstreams((new, gone), {"a", "c"}) == [gone]
 
 
 def test_a_marathon_without_state_does_not_remove_the_routes(tmp_path):

@@ -11,12 +11,12 @@ import msgspec
 import pytest
 
 from mesosctl.runtime import balancing
-from mesosctl.runtime.balancing.slots import slot_commands
+from mesosctl.runtime.balancing.slots import build_slot_commands
 from mesosctl.runtime.ingress.configuration import ProxyContext, render
 from mesosctl.runtime.ingress.feed import FedRoutes
 from mesosctl.runtime.ingress.findings import IngressFindings
 from mesosctl.runtime.ingress.planner import Planner
-from mesosctl.runtime.ingress.proofs import served_names
+from mesosctl.runtime.ingress.proofs import list_served_names
 from mesosctl.runtime.ingress.settings import IngressIdentity, IngressPolicy, IngressSettings
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.runtime.names.vips import VipBalancer
@@ -60,7 +60,7 @@ def test_an_idle_app_takes_no_name_from_a_running_one_of_its_group() -> None:
     cluster.put(web(IN_GROUP, id="/blue", instances=0, portDefinitions=[{"port": 10002}]))
     cluster.deploy(GUARDED)
     assert set(cluster.states) == {"served"}
-    idle = cluster.marathon.diagnosis(cluster.marathon.apps["/blue"]).urls[0]
+    idle = cluster.marathon.diagnose(cluster.marathon.apps["/blue"]).urls[0]
     assert (idle.reason, idle.message, idle.required) == ("taken", "it belongs to /web", False)
 
 
@@ -206,16 +206,16 @@ def test_the_work_of_the_ingress_grows_no_faster_than_the_apps() -> None:
 
     def work(apps: int) -> tuple[int, int, int]:
         """For one replaced task: function calls, lines of the configuration, and commands."""
-        old = planner.plan(settings, FedRoutes(routes_of(apps), {}, {}), None)
+        old = planner.make_plan(settings, FedRoutes(routes_of(apps), {}, {}), None)
         fed, counts = FedRoutes(routes_of(apps, first_port=32000), {}, {}), []
 
         def update() -> None:
-            plan = planner.plan(settings, fed, old)
+            plan = planner.make_plan(settings, fed, old)
             assert plan.layout == old.layout, "it needs no reload"
-            served_names(plan, "token")
-            findings.report(plan, IngressIdentity(name="h1", address="h1"), "", {})
+            list_served_names(plan, "token")
+            findings.make_report(plan, IngressIdentity(name="h1", address="h1"), "", {})
             counts.append(render(ProxyContext(settings, plan.ports, "token", True), plan.backends).count("\n"))
-            counts.append(sum(map(len, map(slot_commands, old.backends, plan.backends))))
+            counts.append(sum(map(len, map(build_slot_commands, old.backends, plan.backends))))
 
         return calls(update), counts[0], counts[1]
 
@@ -234,7 +234,7 @@ def test_the_work_for_vips_grows_no_faster_than_the_apps(tmp_path) -> None:
         async def load(self, configuration: str) -> None:
             self.loads += 1
 
-        async def tell(self, commands) -> None:
+        async def run_commands(self, commands) -> None:
             self.commands += len(commands)
 
     def work(apps: int) -> int:

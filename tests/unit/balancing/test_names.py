@@ -83,18 +83,18 @@ def test_an_app_has_address_and_service_records_in_both_domains():
         service = {f"SRV 0 0 31000 web-shop-abcde-s0.{domain}."}
         expected |= {f"web-shop.{domain}": {"A 10.0.0.4"}, f"web-shop-abcde-s0.{domain}": {"A 10.0.0.4"}}
         expected |= {f"_web-shop._tcp.{domain}": service, f"_http._web-shop._tcp.{domain}": service}
-    assert records.of_app(WEB, str) == expected
-    assert not records.of_app(WEB, lambda host: "")
+    assert records.build_app_records(WEB, str) == expected
+    assert not records.build_app_records(WEB, lambda host: "")
 
 
 def test_service_names_with_too_long_a_label_are_left_out():
-    names = records.of_app(msgspec.structs.replace(WEB, names=("a" * 63,)), str)
+    names = records.build_app_records(msgspec.structs.replace(WEB, names=("a" * 63,)), str)
     assert f"{'a' * 63}.marathon.mesos" in names
     assert not [name for name in names if name.startswith("_")]
 
 
 def test_the_cluster_has_names_for_its_masters_agents_and_leaders(settings):
-    names = records.of_cluster(settings, ("10.0.0.1", 5050), ("10.0.0.3", 8080), str)
+    names = records.build_cluster_records(settings, ("10.0.0.1", 5050), ("10.0.0.3", 8080), str)
     assert names["master.mesos"] == {"A 10.0.0.1", "AAAA fd00::2"}
     assert names["master0.mesos"] == names["leader.mesos"] == {"A 10.0.0.1"}
     assert (names["slave.mesos"], names["marathon.mesos"]) == ({"A 10.0.0.4"}, {"A 10.0.0.3"})
@@ -142,11 +142,11 @@ def test_followers_get_only_what_has_changed_and_share_the_answer():
     first = table.digest
     assert not table.update({"/a": WEB, "/b": WEB, "/c": WEB}, HEAD)
     assert table.update({"/a": WEB, "/b": NamedApp()}, HEAD)
-    assert table.since(first) is table.since(first)
-    change = json.loads(table.since(first))
+    assert table.encode_changes_since(first) is table.encode_changes_since(first)
+    change = json.loads(table.encode_changes_since(first))
     assert (change["complete"], change["apps"]) == (False, {"/b": {}, "/c": None})
     for unknown in ("", "other.1", f"{first}0", f"{first}x"):
-        whole = json.loads(table.since(unknown))
+        whole = json.loads(table.encode_changes_since(unknown))
         assert (whole["complete"], sorted(whole["apps"])) == (True, ["/a", "/b"])
 
 
@@ -156,12 +156,12 @@ def answer(apps, **head):
 
 def test_a_host_refuses_a_malformed_app_and_keeps_its_names_if_marathon_has_lost_everything(settings):
     feed = NameFeed(lambda: settings, asyncio.Event())
-    feed.take(answer({"/web": WEB, "/bad": {"names": ['a"\ninclude: x']}}))
+    feed.apply_answer(answer({"/web": WEB, "/bad": {"names": ['a"\ninclude: x']}}))
     assert (feed.known.apps["/web"], feed.known.apps["/bad"].names) == (WEB, ())
-    feed.take(answer({}, blank=True, master=None))
+    feed.apply_answer(answer({}, blank=True, master=None))
     assert (feed.known.apps["/web"], feed.known.master) == (WEB, HEAD.master)
     assert "no state at all" in feed.trouble
-    feed.take(answer({"/new": WEB}, complete=False))
+    feed.apply_answer(answer({"/new": WEB}, complete=False))
     assert (list(feed.known.apps), feed.trouble) == (["/new"], "")
 
 
@@ -170,8 +170,8 @@ def test_a_task_keeps_its_vip_while_a_new_leader_does_not_know_its_health(settin
         return {"/db": NamedApp(vips=(VipRoute("db", 1, upstreams=upstreams),))}
 
     feed = NameFeed(lambda: settings, asyncio.Event())
-    feed.take(answer(vip(Upstream("old", "h", 1))))
-    feed.take(answer(vip(Upstream("old", "h", 1, "unknown"), Upstream("new", "h", 2, "unknown"))))
+    feed.apply_answer(answer(vip(Upstream("old", "h", 1))))
+    feed.apply_answer(answer(vip(Upstream("old", "h", 1, "unknown"), Upstream("new", "h", 2, "unknown"))))
     assert [each.task for each in feed.known.apps["/db"].vips[0].upstreams] == ["old"]
 
 

@@ -111,8 +111,8 @@ def test_such_a_task_is_served_with_a_warning():
     cluster = Cluster()
     cluster.deploy(SHOP)
     app = cluster.marathon.apps["/web"]
-    assert not list(cluster.marathon.serving.warnings(app))
+    assert not list(cluster.marathon.serving.find_warnings(app))
 
     cluster.report("h1", loopback_only={"/web:0": (cluster.running("/web")[0].task_id,)})
-    (warning,) = cluster.marathon.serving.warnings(app)
+    (warning,) = cluster.marathon.serving.find_warnings(app)
     assert (warning.code, "0.0.0.0" in warning.fix, set(cluster.states)) == ("loopback-only", True, {"served"})

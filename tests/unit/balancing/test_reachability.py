@@ -9,7 +9,7 @@ import ssl
 import pytest
 
 from mesosctl.runtime.ingress import findings, reachability
-from mesosctl.runtime.ingress.reachability import TaskContact, contact_error
+from mesosctl.runtime.ingress.reachability import TaskContact, find_contact_error
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 from tests.server_certificates import chain_for
 
@@ -29,7 +29,7 @@ def verdict(protocol, answer_to, tls=None):
 
     async def run():
         async with await asyncio.start_server(task, "127.0.0.1", 0, ssl=tls) as server:
-            return await contact_error(TaskContact(server.sockets[0].getsockname(), protocol, "web.example"))
+            return await find_contact_error(TaskContact(server.sockets[0].getsockname(), protocol, "web.example"))
 
     return asyncio.run(run())
 
@@ -78,4 +78,7 @@ def test_a_silent_task_passes(monkeypatch, protocol):
     [({}, ""), ({"mode": "http"}, ""), ({"hosts": ("web.example",)}, "http1"), ({"protocol": "h2"}, "h2")],
 )
 def test_only_a_task_whose_labels_say_what_it_speaks_is_spoken_to(fields, protocol):
-    assert findings._contact(IngressRoute("/web", 0, **fields), Upstream("web.1", "a1", 31000)).protocol == protocol
+    assert (
+        findings._make_task_contact(IngressRoute("/web", 0, **fields), Upstream("web.1", "a1", 31000)).protocol
+        == protocol
+    )

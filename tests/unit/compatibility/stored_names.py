@@ -63,7 +63,7 @@ ROOTS: dict[str, Any] = {
     f"checkpoint:runs/{checkpoint.SENTINEL}": None,
     f"checkpoint:tasks/{checkpoint.TASK_INFO}": TaskInfo,
     f"checkpoint:tasks/{checkpoint.TASK_UPDATES}": checkpoint.Update | checkpoint.Acknowledgement,
-    "checkpoint:nested/": nested_checkpoint.Kept,
+    "checkpoint:nested/": nested_checkpoint.ContainerRecord,
     f"protocol:{agent_protocol.PATH} request": agent_protocol.FromAgent,
     f"protocol:{agent_protocol.PATH} answer": agent_protocol.ToAgent,
     f"protocol:{needed_images.EXECUTOR_ID.value}": needed_images.ImageList,

@@ -80,5 +80,5 @@ def test_checkpoints_of_a_later_release_are_refused_and_left_untouched(tmp_path:
     write_durably(tmp_path / "meta/boot_id", b"one")
     before = files(tmp_path)
     with pytest.raises(UnknownFormatError, match="meta/starts" + REFUSED):
-        recovery.find(str(tmp_path), strict=strict, boot_id="another")
+        recovery.read_checkpoints(str(tmp_path), strict=strict, boot_id="another")
     assert files(tmp_path) == before

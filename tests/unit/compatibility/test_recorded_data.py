@@ -13,8 +13,8 @@ import pytest
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import checkpoint
-from mesosctl.runtime.agent.nested.checkpoint import Kept, NestedCheckpoint
-from mesosctl.runtime.agent.recovery import RecoveredState, find
+from mesosctl.runtime.agent.nested.checkpoint import ContainerRecord, NestedCheckpoint
+from mesosctl.runtime.agent.recovery import RecoveredState, read_checkpoints
 from mesosctl.runtime.coordination.registry import FileStorage
 from mesosctl.runtime.marathon.core.structs import AppHistory
 from mesosctl.runtime.marathon.store import records
@@ -116,7 +116,7 @@ def test_the_master_finds_its_whole_registry(registry: dict[str, bytes]) -> None
     assert len(state.gone) == 1
     assert state.weights == {"store": 2.5}
     assert state.quotas["guaranteed"].guarantees["cpus"].value == 1
-    (window,) = cluster.master.maintenance.schedule().windows
+    (window,) = cluster.master.maintenance.build_schedule().windows
     assert window.machine_ids == (MachineID("other.example", "192.0.2.7"),)
     assert state.down == {("other.example", "192.0.2.7")}
     (restriction,) = (value for key, value in registry.items() if key.startswith("restrictions/"))
@@ -166,7 +166,9 @@ def test_marathon_keeps_every_key_of_its_state(state: dict[str, bytes]) -> None:
         return json.loads(zlib.decompress(value[1:]) if value.startswith(b"z") else value)
 
     for key, value in state.items():
-        assert not recorded.lost(plain(value), plain(records.write(records.read(value, kind_of(key))))), key
+        assert not recorded.lost(
+            plain(value), plain(records.encode_value(records.decode_value(value, kind_of(key))))
+        ), key
     assert {f"{key.partition(':')[0]}:" for key in state if ":" in key} - {records.HISTORY} == {
         *(key for key in MARATHONS if ":" in key),
         records.APP,
@@ -221,7 +223,7 @@ CHECKPOINTS: dict[str, Any] = {
 
 def test_an_agent_recovers_all_of_its_checkpoints(release: str, tmp_path: Path) -> None:
     recorded.unpack(release, "checkpoints.json.gz", tmp_path / "meta")
-    found: RecoveredState = find(str(tmp_path), strict=True, boot_id=recorded.BOOT_ID)
+    found: RecoveredState = read_checkpoints(str(tmp_path), strict=True, boot_id=recorded.BOOT_ID)
     assert (found.rebooted, found.errors, found.starts) == (False, 0, 1)
     assert found.info is not None
     assert found.info.hostname == "agent.example"
@@ -244,7 +246,7 @@ def test_an_agent_recovers_all_of_its_checkpoints(release: str, tmp_path: Path) 
         ("recorded", "task 1"),
     }
     assert all(task.acknowledged for each in found.frameworks for run in each.runs for task in run.tasks)
-    nested = [*NestedCheckpoint(str(tmp_path)).all()]
+    nested = [*NestedCheckpoint(str(tmp_path)).read_all()]
     assert len(nested) == 2
 
     written = 0
@@ -254,6 +256,6 @@ def test_an_agent_recovers_all_of_its_checkpoints(release: str, tmp_path: Path) 
                 assert not lost(line, CHECKPOINTS[path.name]), path
                 written += 1
         elif path.suffix == ".json":
-            assert not lost(path.read_bytes(), Kept), path
+            assert not lost(path.read_bytes(), ContainerRecord), path
     assert written > 50
     assert (tmp_path / "meta/starts").read_text() == "2"

@@ -70,14 +70,14 @@ def test_secrets_jobs_and_histories_keep_every_key(marathon_state):
         values = [value for key, value in marathon_state.items() if key.startswith(prefix)]
         assert values, prefix
         for value in values:
-            assert_nothing_lost(value, records.read(value, kind))
+            assert_nothing_lost(value, records.decode_value(value, kind))
 
 
 def test_a_secret_opens_with_the_recorded_key(backup, marathon_state):
-    secret = records.read(marathon_state[f"{records.SECRET}shop/password"], SealedSecret)
+    secret = records.decode_value(marathon_state[f"{records.SECRET}shop/password"], SealedSecret)
     keys = backup.state["secret-keys"].content.split()
-    assert SecretStore({"shop/password": secret}, lambda: keys).problem("shop/password") is None
-    assert SecretStore({"shop/password": secret}, lambda: [b"x" * 32]).problem("shop/password")
+    assert SecretStore({"shop/password": secret}, lambda: keys).explain_unreadable("shop/password") is None
+    assert SecretStore({"shop/password": secret}, lambda: [b"x" * 32]).explain_unreadable("shop/password")
 
 
 def test_a_job_keeps_its_schedule_and_its_state(marathon_state):
@@ -93,7 +93,7 @@ def test_a_job_keeps_its_schedule_and_its_state(marathon_state):
 
 def test_the_trash_still_has_the_data_of_a_destroyed_volume(host):
     work_dir = host / "var/lib/mesos/agent"
-    (entry,) = Trash(str(work_dir), lambda: 0).entries(EntryState.KEPT)
+    (entry,) = Trash(str(work_dir), lambda: 0).list_entries(EntryState.KEPT)
     assert (entry.path / "rows").read_text() == "row\n"
     stored = (work_dir / f"volumes/trash/{entry.id}.kept").read_bytes()
     assert_nothing_lost(stored, msgspec.json.decode(stored, type=TrashRecord))

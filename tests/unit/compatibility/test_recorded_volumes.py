@@ -47,7 +47,7 @@ def test_an_unfinished_move_keeps_both_ends_and_knows_the_valid_one(release):
     instances = {}
     for name, node in contents.read(sealed.read(path), PASSPHRASE, path).data.marathon.items():
         if unquote(name.rpartition("/")[2]).startswith(records.INSTANCE):
-            instance = records.read(node.data, records.StoredInstance)
+            instance = records.decode_value(node.data, records.StoredInstance)
             assert not recorded.lost(json.loads(node.data), json.loads(msgspec.json.encode(instance)))
             assert instance.reservation.confirmed
             assert instance.spare.reservation.confirmed

@@ -62,7 +62,7 @@ def test_each_top_level_group_has_a_valid_account_of_its_own() -> None:
 )
 def test_deploy_runs_only_as_its_groups_account(group: str, id: str, user: str | None, is_allowed: bool) -> None:
     app = parse_app({"id": id, "cmd": "x", "user": user})
-    assert (not rights.privileges_for(LoginEntry("ci", "deploy", (group,)), app, USERS)) is is_allowed
+    assert (not rights.find_forbidden_privileges(LoginEntry("ci", "deploy", (group,)), app, USERS)) is is_allowed
 
 
 def test_agents_and_marathon_get_the_flags_only_if_the_inventory_asks(tmp_path: Path) -> None:
@@ -88,7 +88,7 @@ def test_an_agent_pulls_with_the_inventorys_logins_and_shows_none(tmp_path: Path
     logins = [find_login(image, str(tmp_path), flags.docker_config) for image in images]
     assert [login and login["username"] for login in logins] == ["robot$ci", "hub", None]
     assert logins[0]["password"] == 'tr0ub"4:dor'
-    assert "tr0ub" not in str(flags.shown())
+    assert "tr0ub" not in str(flags.format_values())
 
 
 @pytest.mark.parametrize(

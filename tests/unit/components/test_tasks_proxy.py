@@ -119,9 +119,9 @@ def test_containers_get_the_variables_that_they_do_not_set(tmp_path: Path, monke
     file = f"file {container_proxy.FILE}"
     assert file not in resources(cluster())
     monkeypatch.setattr(container_proxy, "FILE", tmp_path / "file")
-    assert container_proxy.container_proxy([]) == {}
+    assert container_proxy.read_container_proxy([]) == {}
     (tmp_path / "file").write_text(content(resources(cluster(tools=ProxyTools(containers=True))), file))
-    variables = container_proxy.container_proxy(["HTTP_PROXY", "ftp_proxy"])
+    variables = container_proxy.read_container_proxy(["HTTP_PROXY", "ftp_proxy"])
     assert set(variables) == {"https_proxy", "HTTPS_PROXY", "no_proxy", "NO_PROXY"}
     assert credentials(variables["HTTPS_PROXY"]) == ("ann o'hara", PASSWORD)
 

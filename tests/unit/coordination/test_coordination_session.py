@@ -11,8 +11,8 @@ import pytest
 from kazoo.exceptions import ConnectionDropped
 
 from mesosctl.runtime.coordination.address import ZooKeeperUrl
-from mesosctl.runtime.coordination.detection import leader_at
-from mesosctl.runtime.coordination.session import REPEAT_SECONDS, NoNodeError, Seldom, ZooKeeperSession
+from mesosctl.runtime.coordination.detection import read_leader
+from mesosctl.runtime.coordination.session import REPEAT_SECONDS, NoNodeError, RepeatFilter, ZooKeeperSession
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.protocol.codec import encode
 from tests.waiting import eventually_async
@@ -20,7 +20,7 @@ from tests.waiting import eventually_async
 
 def test_the_same_words_come_once_a_minute() -> None:
     now = 0.0
-    seldom = Seldom(lambda: now)
+    seldom = RepeatFilter(lambda: now)
 
     def is_told(text: str, at: float) -> bool:
         nonlocal now
@@ -96,4 +96,4 @@ def test_a_path_that_is_made_while_it_is_looked_at() -> None:
         async def get(self, path: str) -> tuple[bytes, None]:
             return encode(info), None
 
-    assert asyncio.run(leader_at(cast(ZooKeeperSession, Raced()), "/mesos", watch=True)) == info
+    assert asyncio.run(read_leader(cast(ZooKeeperSession, Raced()), "/mesos", watch=True)) == info

@@ -16,7 +16,7 @@ def test_the_session_timeout_counts_from_the_loss_of_the_connection(monkeypatch)
     session = mock.Mock(connected=True, close=mock.AsyncMock())
     connect = mock.Mock(return_value=session)
     monkeypatch.setattr(detection, "ZooKeeperSession", connect)
-    monkeypatch.setattr(detection, "leader_at", mock.AsyncMock(return_value=LEADER))
+    monkeypatch.setattr(detection, "read_leader", mock.AsyncMock(return_value=LEADER))
 
     async def scenario():
         loop, now = asyncio.get_running_loop(), [0.0]

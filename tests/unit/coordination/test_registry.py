@@ -48,10 +48,10 @@ def test_changes_during_a_write_are_one_batch_after_it() -> None:
         writer.put(name, weight)
     assert [list(batch) for batch in writer.batches] == [["weights/a"]]
     assert not writer.done
-    writer.registrar.persisted()
+    writer.registrar.on_persisted()
     assert writer.done == ["a"]
     assert [list(batch) for batch in writer.batches[1:]] == [["weights/b", "weights/c"]]
-    writer.registrar.persisted()
+    writer.registrar.on_persisted()
     assert writer.done == ["a", "b", "c", "b"]
     assert len(writer.batches) == 2
     assert b"4.0" in (writer.batches[1]["weights/b"] or b"")
@@ -60,7 +60,7 @@ def test_changes_during_a_write_are_one_batch_after_it() -> None:
 def test_what_is_done_after_a_write_may_write() -> None:
     writer = Writer()
     writer.registrar.put(WEIGHTS, "a", Weight(1.0), lambda: writer.put("b", 2.0))
-    writer.registrar.persisted()
+    writer.registrar.on_persisted()
     assert [list(batch) for batch in writer.batches] == [["weights/a"], ["weights/b"]]
 
 
@@ -70,8 +70,8 @@ def test_records_come_back_by_kind_and_name() -> None:
     content = {key: value for key, value in writer.batches[0].items() if value is not None}
     registrar = Registrar(lambda action: None, SimulatedClock())
     registrar.recover(content)
-    assert registrar.recovered(WEIGHTS) == {"eng/dev": Weight(2.5)}
-    assert registrar.recovered(GROUPS) == {}
+    assert registrar.read_recovered(WEIGHTS) == {"eng/dev": Weight(2.5)}
+    assert registrar.read_recovered(GROUPS) == {}
 
 
 def test_a_record_that_no_storage_takes_is_refused() -> None:

@@ -14,7 +14,7 @@ from mesosctl.runtime.docker.create import ContainerPlace, SharedGroup, create_r
 from mesosctl.runtime.protocol.basics import Parameter
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
 
-FORMULAS = {"line": cpu_weight._on_line, "curve": cpu_weight._on_curve}
+FORMULAS = {"line": cpu_weight._convert_linearly, "curve": cpu_weight._convert_by_curve}
 
 
 class Runtime:
@@ -45,7 +45,7 @@ def start(runtime: Any, config: dict[str, Any], cpus: float) -> int:
 
 @pytest.fixture(autouse=True)
 def group(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(cpu_weight, "container_group", lambda *_: tmp_path)
+    monkeypatch.setattr(cpu_weight, "find_container_group", lambda *_: tmp_path)
 
 
 def test_the_formulas_give_the_weights_that_runtimes_are_known_for() -> None:

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from mesosctl.runtime.agent.volumes import bind_volumes
+from mesosctl.runtime.agent.volumes import make_volume_binds
 from mesosctl.runtime.docker.create import ContainerPlace, RequestError, create_request
 from mesosctl.runtime.docker.engine import split_image
-from mesosctl.runtime.docker.parameters import ParameterError, apply, size
+from mesosctl.runtime.docker.parameters import ParameterError, apply_parameters, parse_size
 from mesosctl.runtime.protocol.basics import Parameter
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Environment, NetworkInfo
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume
@@ -54,17 +54,17 @@ def test_the_engine_gets_the_content_of_a_seccomp_profile(tmp_path: Path) -> Non
     profile.write_text('{\n  "defaultAction": "SCMP_ACT_ALLOW"\n}')
     broken.write_text("{")
     body: dict[str, Any] = {}
-    apply(body, tuple(Parameter("security-opt", f"seccomp={value}") for value in (profile, "unconfined")))
+    apply_parameters(body, tuple(Parameter("security-opt", f"seccomp={value}") for value in (profile, "unconfined")))
     assert body["HostConfig"]["SecurityOpt"] == ['seccomp={"defaultAction":"SCMP_ACT_ALLOW"}', "seccomp=unconfined"]
     for path, problem in ((broken, "not valid JSON"), (tmp_path, "must be a file")):
         with pytest.raises(ParameterError, match=problem):
-            apply({}, (Parameter("security-opt", f"seccomp={path}"),))
+            apply_parameters({}, (Parameter("security-opt", f"seccomp={path}"),))
 
 
 def test_files_with_variables_and_labels(tmp_path: Path) -> None:
     tmp_path.joinpath("values").write_text("# about\nA=1\n\nB=2=3\n")
     body: dict[str, Any] = {"Env": ["Z=0"]}
-    apply(body, tuple(Parameter(name, str(tmp_path / "values")) for name in ("env-file", "label-file")))
+    apply_parameters(body, tuple(Parameter(name, str(tmp_path / "values")) for name in ("env-file", "label-file")))
     assert body == {"Env": ["Z=0", "A=1", "B=2=3"], "Labels": {"A": "1", "B": "2=3"}}
 
 
@@ -195,7 +195,7 @@ def test_what_cannot_be_asked_for(wish: ContainerInfo, problem: str) -> None:
 )
 def test_parameters_are_translated_into_the_body(key: str, value: str, expected: dict[str, Any]) -> None:
     body: dict[str, Any] = {}
-    apply(body, (Parameter(key, value),))
+    apply_parameters(body, (Parameter(key, value),))
     assert body == expected
 
 
@@ -212,11 +212,11 @@ def test_parameters_are_translated_into_the_body(key: str, value: str, expected:
 )
 def test_parameters_that_are_refused(key: str, value: str) -> None:
     with pytest.raises(ParameterError, match=f"Docker parameter '{key}'"):
-        apply({}, (Parameter(key, value),))
+        apply_parameters({}, (Parameter(key, value),))
 
 
 def test_sizes_and_names() -> None:
-    assert [size(text) for text in ("10", "1k", "1.5g", "2MB")] == [10, 1024, 3 << 29, 2 << 20]
+    assert [parse_size(text) for text in ("10", "1k", "1.5g", "2MB")] == [10, 1024, 3 << 29, 2 << 20]
     assert split_image("nginx") == ("nginx", "latest")
     assert split_image("host:5000/a/b") == ("host:5000/a/b", "latest")
     assert split_image("host:5000/a/b:1.2") == ("host:5000/a/b", "1.2")
@@ -231,10 +231,10 @@ def test_persistent_volumes_are_mounted(tmp_path: Path) -> None:
     scalar = Value.Scalar(1)
     volume = Resource(name="disk", type=Value.Type.SCALAR, scalar=scalar, reservations=(reservation,), disk=disk)
     with pytest.raises(ValueError, match="does not exist"):
-        bind_volumes(str(tmp_path), "/mnt/mesos/sandbox", [volume, *PORTS])
+        make_volume_binds(str(tmp_path), "/mnt/mesos/sandbox", [volume, *PORTS])
     path = tmp_path / "volumes/roles/web/id1"
     path.mkdir(parents=True)
-    binds = bind_volumes(str(tmp_path), "/mnt/mesos/sandbox", [volume, *PORTS])
+    binds = make_volume_binds(str(tmp_path), "/mnt/mesos/sandbox", [volume, *PORTS])
     assert binds == [f"{path}:/mnt/mesos/sandbox/data:ro"]
     place = replace(PLACE, binds=tuple(binds))
     assert create_request(place, container(Docker("i")), NOTHING)["HostConfig"]["Binds"][1:] == binds

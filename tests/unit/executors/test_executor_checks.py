@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from mesosctl.runtime.executor.checks.machine import TaskChecks
-from mesosctl.runtime.executor.checks.probes import LoopProber, http_status
+from mesosctl.runtime.executor.checks.probes import LoopProber, fetch_http_status
 from mesosctl.runtime.executor.checks.targets import CommandTarget, HttpTarget, Result, Target, TcpTarget
 from mesosctl.runtime.protocol.basics import AgentID, Label, Labels, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, NetworkInfo
@@ -224,14 +224,14 @@ def test_http_answers() -> None:
     async def ask() -> None:
         async with server(answers) as port:
             base = f"http://127.0.0.1:{port}"
-            assert await http_status(base) == 204
-            assert await http_status(f"{base}/moved?a=b") == 410
+            assert await fetch_http_status(base) == 204
+            assert await fetch_http_status(f"{base}/moved?a=b") == 410
             with pytest.raises(ValueError, match="redirects"):
-                await http_status(f"{base}/round")
+                await fetch_http_status(f"{base}/round")
             with pytest.raises(ValueError, match="not HTTP"):
-                await http_status(f"{base}/nonsense")
+                await fetch_http_status(f"{base}/nonsense")
             with pytest.raises(EOFError):
-                await http_status(f"{base}/nothing")
+                await fetch_http_status(f"{base}/nothing")
 
     asyncio.run(ask())
 
@@ -320,6 +320,6 @@ def test_a_redirect_that_is_meant_for_a_proxy_is_the_answer(host_name: str | Non
         answers = {"/gone": "HTTP/1.1 410 Gone\r\n\r\n"}
         async with server(answers) as port:
             answers["/"] = f"HTTP/1.1 301 Moved\r\nLocation: {location.format(port=port)}\r\n\r\n"
-            return await http_status(f"http://127.0.0.1:{port}/", host_name)
+            return await fetch_http_status(f"http://127.0.0.1:{port}/", host_name)
 
     assert asyncio.run(ask()) == status

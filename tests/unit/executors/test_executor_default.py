@@ -11,7 +11,7 @@ from aiohttp import web
 from mesosctl.runtime.agent import events
 from mesosctl.runtime.executor.agent_link import AgentEndpoint
 from mesosctl.runtime.executor.checks.targets import Result, Target
-from mesosctl.runtime.executor.default import AgentApi, AgentCallError, task_command, task_container
+from mesosctl.runtime.executor.default import AgentApi, AgentCallError, build_task_command, build_task_container
 from mesosctl.runtime.executor.default_core import DefaultExecutor
 from mesosctl.runtime.executor.task_life import Identity
 from mesosctl.runtime.protocol.agent import Call as AgentCall
@@ -47,7 +47,7 @@ class Bench:
         capabilities = (FrameworkInfo.Capability(types.TASK_KILLING_STATE),) if killing_state else ()
         framework = FrameworkInfo(user="root", name="f", capabilities=capabilities)
         info = ExecutorInfo(executor_id=ExecutorID("e"), type=ExecutorInfo.Type.DEFAULT)
-        self.executor.event(events.subscribed(info, framework, AgentInfo(hostname="a"), OWN))
+        self.executor.event(events.make_subscribed_event(info, framework, AgentInfo(hostname="a"), OWN))
 
     def send(self, call: Call) -> None:
         self.calls.append(call)
@@ -71,16 +71,16 @@ class Bench:
     # What happens
 
     def group(self, *tasks: TaskInfo, launched: bool = True) -> None:
-        self.executor.event(events.launch_group(tasks))
+        self.executor.event(events.make_launch_group_event(tasks))
         if launched:
             for each in tasks:
-                self.executor.launched(self.launches[each.task_id.value])
+                self.executor.on_launched(self.launches[each.task_id.value])
 
     def exit(self, name: str, status: int) -> None:
-        self.executor.exited(self.launches[name], status)
+        self.executor.on_exited(self.launches[name], status)
 
     def kill(self, name: str, policy: KillPolicy | None = None) -> None:
-        self.executor.event(events.kill(TaskID(name), policy))
+        self.executor.event(events.make_kill_event(TaskID(name), policy))
 
     def statuses(self, name: str) -> list[TaskStatus]:
         found = [call.update.status for call in self.calls if call.update]
@@ -92,7 +92,7 @@ class Bench:
     def acknowledge(self) -> None:
         for call in self.calls:
             if call.update and call.update.status.uuid:
-                self.executor.event(events.acknowledged(call.update.status.task_id, call.update.status.uuid))
+                self.executor.event(events.make_acknowledged_event(call.update.status.task_id, call.update.status.uuid))
 
 
 class Prober:
@@ -109,9 +109,9 @@ class Prober:
 def test_a_group_runs_when_all_of_it_is_launched() -> None:
     bench = Bench()
     bench.group(task("a"), task("b"), launched=False)
-    bench.executor.launched(bench.launches["a"])
+    bench.executor.on_launched(bench.launches["a"])
     assert bench.states("a") == ["STARTING"]
-    bench.executor.launched(bench.launches["b"])
+    bench.executor.on_launched(bench.launches["b"])
     assert bench.states("a") == bench.states("b") == ["STARTING", "RUNNING"]
     status = bench.statuses("a")[-1].container_status
     assert status is not None
@@ -123,8 +123,8 @@ def test_a_group_runs_when_all_of_it_is_launched() -> None:
 def test_a_group_that_cannot_be_launched_whole_is_not_launched() -> None:
     bench = Bench()
     bench.group(task("a"), task("b"), launched=False)
-    bench.executor.launched(bench.launches["a"])
-    bench.executor.launch_failed(bench.launches["b"], "no such user")
+    bench.executor.on_launched(bench.launches["a"])
+    bench.executor.on_launch_failed(bench.launches["b"], "no such user")
     failure = bench.statuses("b")[-1]
     assert (failure.state, failure.reason) == ("TASK_FAILED", TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED)
     assert "no such user" in (failure.message or "")
@@ -183,12 +183,12 @@ def test_the_grace_period_begins_when_the_signal_is_delivered() -> None:
     bench = Bench()
     bench.group(task("a"))
     bench.kill("a")
-    bench.executor.stop_signal_pending(bench.launches["a"])
+    bench.executor.on_stop_signal_pending(bench.launches["a"])
     bench.clock.advance(50)
     bench.kill("a")  # schedulers repeat it
     bench.clock.advance(50)
 
-    bench.executor.stop_signal_delivered(bench.launches["a"])
+    bench.executor.on_stop_signal_delivered(bench.launches["a"])
     bench.clock.advance(50)
     assert bench.signals == [(0, "a", BY_TERM), (103, "a", BY_KILL)]
 
@@ -197,7 +197,7 @@ def test_a_kill_while_it_is_being_launched() -> None:
     bench = Bench(killing_state=True)
     bench.group(task("a"), launched=False)
     bench.kill("a")
-    bench.executor.launched(bench.launches["a"])
+    bench.executor.on_launched(bench.launches["a"])
     bench.exit("a", BY_KILL)
     assert bench.states("a") == ["STARTING", "KILLING", "KILLED"]
 
@@ -205,7 +205,7 @@ def test_a_kill_while_it_is_being_launched() -> None:
 def test_shutdown_ends_all_in_time() -> None:
     bench = Bench()
     bench.group(task("a", kill_policy=KillPolicy(DurationInfo(60 * 10**9))), task("b"))
-    bench.executor.event(events.shutdown())
+    bench.executor.event(events.make_shutdown_event())
     bench.clock.advance(100)
     assert sorted(bench.signals) == [
         (0, "a", signal.SIGTERM),
@@ -221,14 +221,14 @@ def test_shutdown_ends_all_in_time() -> None:
 
 def test_shutdown_before_any_task_stops() -> None:
     bench = Bench()
-    bench.executor.event(events.shutdown())
+    bench.executor.event(events.make_shutdown_event())
     assert bench.stopped
 
 
 def test_a_container_that_is_lost_fails_its_task() -> None:
     bench = Bench()
     bench.group(task("a"))
-    bench.executor.lost(bench.launches["a"])
+    bench.executor.on_lost(bench.launches["a"])
     assert bench.states("a")[-1] == "FAILED"
 
 
@@ -295,17 +295,17 @@ def test_what_the_container_of_a_task_gets() -> None:
         disk=disk,
     )
     info = task("a", resources=(resource,))
-    environment = task_command(info).environment
+    environment = build_task_command(info).environment
     assert environment is not None
     assert [(each.name, each.value) for each in environment.variables] == [("MESOS_ALLOCATION_ROLE", "web")]
-    container = task_container(info)
+    container = build_task_container(info)
     assert container is not None
     assert container.type is ContainerInfo.Type.MESOS
     (volume,) = container.volumes
     assert volume.source is not None
     assert volume.source.sandbox_path == Volume.Source.SandboxPath("data", Volume.Source.SandboxPath.Type.PARENT)
-    assert task_container(task("b")) is None
-    plain = task_command(task("b")).environment
+    assert build_task_container(task("b")) is None
+    plain = build_task_command(task("b")).environment
     assert not (plain and plain.variables)
 
 

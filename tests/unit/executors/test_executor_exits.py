@@ -13,8 +13,8 @@ from unittest.mock import Mock
 import pytest
 
 from mesosctl.runtime.agent.adopted import UNKNOWN_STATUS, AdoptedProcesses
-from mesosctl.runtime.executor.warm_up import run_one
-from mesosctl.runtime.process.exits import exit_of
+from mesosctl.runtime.executor.warm_up import run_one_executor
+from mesosctl.runtime.process.exits import watch_exit
 from mesosctl.runtime.process.processes import start_time
 from mesosctl.runtime.protocol.tasks import TaskState
 from tests.processes import kill
@@ -42,7 +42,7 @@ def child() -> Iterator[subprocess.Popen[bytes]]:
 
 def test_child_is_left_for_the_caller_to_reap(child: subprocess.Popen[bytes]) -> None:
     async def watch() -> None:
-        exited = exit_of(child.pid)
+        exited = watch_exit(child.pid)
         await asyncio.sleep(0.01)
         assert not exited.done()
         child.stdin.close()
@@ -70,11 +70,11 @@ def test_adopted_process_is_reported_once_it_exits(child: subprocess.Popen[bytes
 
 def test_process_that_is_gone_has_exited(child: subprocess.Popen[bytes]) -> None:
     async def watch() -> None:
-        await asyncio.wait_for(exit_of(child.pid), 30)
+        await asyncio.wait_for(watch_exit(child.pid), 30)
 
     child.communicate()
     asyncio.run(watch())
 
 
 def test_executor_runs_its_task_to_the_end() -> None:
-    assert asyncio.run(run_one()) == [TaskState.TASK_STARTING, TaskState.TASK_RUNNING, TaskState.TASK_FINISHED]
+    assert asyncio.run(run_one_executor()) == [TaskState.TASK_STARTING, TaskState.TASK_RUNNING, TaskState.TASK_FINISHED]

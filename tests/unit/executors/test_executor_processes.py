@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from mesosctl.runtime.process.processes import descendants, kill_all, kill_tree, members
+from mesosctl.runtime.process.processes import find_descendants, find_members, kill_all, kill_tree
 from tests.processes import kill
 from tests.waiting import eventually
 
@@ -19,12 +19,12 @@ def test_descendants_are_found_in_other_groups_and_sessions() -> None:
         assert shell.stdout
         below = int(shell.stdout.readline())
         try:
-            assert below in descendants(shell.pid)
-            assert {shell.pid, below} <= descendants(os.getpid())
-            assert shell.pid not in descendants(shell.pid)
+            assert below in find_descendants(shell.pid)
+            assert {shell.pid, below} <= find_descendants(os.getpid())
+            assert shell.pid not in find_descendants(shell.pid)
         finally:
             kill(below)
-    assert descendants(shell.pid) == set()
+    assert find_descendants(shell.pid) == set()
 
 
 ORPHAN = "(sh -c 'echo $$; exec sleep 60' &)"
@@ -59,13 +59,13 @@ def test_one_look_at_the_host_finds_the_members_of_all_containers(
     looks = []
     listdir = os.listdir
     monkeypatch.setattr(os, "listdir", lambda path: looks.append(path) or listdir(path))
-    assert members(*(leader for leader, _, _ in containers)) == {pid for pids in containers for pid in pids}
+    assert find_members(*(leader for leader, _, _ in containers)) == {pid for pids in containers for pid in pids}
     assert looks.count("/proc") == 1
 
 
 def assert_only_left(expected: set[int], of: list[int]) -> None:
     """A process that was sent SIGKILL takes a moment to end."""
-    eventually(lambda: members(*of) == expected, explain=lambda: members(*of))
+    eventually(lambda: find_members(*of) == expected, explain=lambda: find_members(*of))
 
 
 def test_all_of_some_containers_are_killed_and_nobody_else(containers: list[tuple[int, int, int]]) -> None:

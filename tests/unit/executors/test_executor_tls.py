@@ -10,14 +10,19 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.runtime.agent.environment import AgentAddress, executor_environment, share_authorities, write_tls
+from mesosctl.runtime.agent.environment import (
+    AgentAddress,
+    copy_cas_into_sandbox,
+    make_executor_environment,
+    write_tls_file,
+)
 from mesosctl.runtime.agent.records import ExecutorRecord
-from mesosctl.runtime.executor.agent_link import TLS_NOW, AgentEndpoint, agent_endpoint
+from mesosctl.runtime.executor.agent_link import TLS_NOW, AgentEndpoint, parse_agent_endpoint
 from mesosctl.runtime.protocol.basics import ExecutorID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.tasks import ExecutorInfo
-from mesosctl.runtime.tls import CA_FILE, PREFIX, tls
+from mesosctl.runtime.tls import CA_FILE, PREFIX, load_server_tls
 from mesosctl.runtime.tls_choice import TlsChoice
 from tests.authority import Authority
 
@@ -26,8 +31,8 @@ AGENT = AgentAddress("127.0.0.1", 1, "a", "localhost", None, "/now")
 
 
 def environment(inherited: dict[str, str], executor: ExecutorRecord, agent: AgentAddress = AGENT) -> dict[str, str]:
-    made = executor_environment(inherited, agent, FrameworkInfo(user="u", name="n"), executor, 5.0, 900.0, 1.0)
-    share_authorities(made, executor, "/mnt/sandbox")
+    made = make_executor_environment(inherited, agent, FrameworkInfo(user="u", name="n"), executor, 5.0, 900.0, 1.0)
+    copy_cas_into_sandbox(made, executor, "/mnt/sandbox")
     return made
 
 
@@ -56,14 +61,14 @@ def test_who_gets_what(tmp_path: Path) -> None:
 def test_an_executor_follows_its_agent(tmp_path: Path, is_off: bool) -> None:
     """To another authority, or to plain HTTP: as the agent has written down, whoever may listen there."""
     variables = Authority(tmp_path).variables()
-    write_tls(str(tmp_path), variables)
+    write_tls_file(str(tmp_path), variables)
     agent = AgentAddress("127.0.0.1", 1, "a", "localhost", None, str(tmp_path / "executor-tls.json"))
     given = environment(variables, record(tmp_path, is_command=True), agent)
     assert Path(given[TLS_NOW]).is_file()
-    choice = agent_endpoint(given).tls
+    choice = parse_agent_endpoint(given).tls
 
     async def connects_by(port: int) -> str:
-        found = await choice.settings("127.0.0.1", port)
+        found = await choice.choose_settings("127.0.0.1", port)
         return "http" if found is None else str(found.context.cert_store_stats()["x509_ca"])
 
     async def scenario() -> None:
@@ -73,14 +78,14 @@ def test_an_executor_follows_its_agent(tmp_path: Path, is_off: bool) -> None:
 
         async with await asyncio.start_server(answer, "127.0.0.1", 0) as server:
             port = server.sockets[0].getsockname()[1]
-            choice.failed()
+            choice.record_failure()
             assert await connects_by(port) == "1", "somebody else listens"
             more = tmp_path / "more"
             more.mkdir()
             both = Path(variables[CA_FILE]).read_bytes() + Authority(more).file.read_bytes()
             (more / "both.pem").write_bytes(both)
-            write_tls(str(tmp_path), {} if is_off else variables | {CA_FILE: str(more / "both.pem")})
-            choice.failed()
+            write_tls_file(str(tmp_path), {} if is_off else variables | {CA_FILE: str(more / "both.pem")})
+            choice.record_failure()
             assert await connects_by(port) == ("http" if is_off else "2")
 
     asyncio.run(scenario())
@@ -88,7 +93,7 @@ def test_an_executor_follows_its_agent(tmp_path: Path, is_off: bool) -> None:
 
 def test_refusing_an_expired_agent_again_and_again_takes_no_memory(tmp_path: Path) -> None:
     """Executors collect garbage rarely, and count against their task's memory limit."""
-    secure = tls(Authority(tmp_path).variables(days=-0.01))
+    secure = load_server_tls(Authority(tmp_path).variables(days=-0.01))
 
     def clients() -> int:
         return sum(isinstance(item, SSLProtocol) and not item._server_side for item in gc.get_objects())

@@ -14,11 +14,11 @@ from msgspec.structs import replace
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.checkpoint import Store
 from mesosctl.runtime.agent.drivers.receiver import ExecutorDrivers
-from mesosctl.runtime.agent.environment import AgentAddress, executor_environment
+from mesosctl.runtime.agent.environment import AgentAddress, make_executor_environment
 from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams
-from mesosctl.runtime.agent.recovery import RecoveredState, find
+from mesosctl.runtime.agent.recovery import RecoveredState, read_checkpoints
 from mesosctl.runtime.agent.tokens import Tokens
-from mesosctl.runtime.http.server import application, serve
+from mesosctl.runtime.http.server import create_application, serve
 from mesosctl.runtime.libprocess import messages
 from mesosctl.runtime.protocol.basics import TaskID
 from mesosctl.runtime.protocol.codec import MediaType, decode
@@ -42,8 +42,8 @@ class Native(Bench):
         self.port = 0
         super().__init__(checkpoint=store is not None, store=store, found=found)
 
-    def to_executor(self, container_id: str, event: Event) -> None:
-        super().to_executor(container_id, event)
+    def send_to_executor(self, container_id: str, event: Event) -> None:
+        super().send_to_executor(container_id, event)
         self.streams.send(container_id, event)
 
     @asynccontextmanager
@@ -51,7 +51,7 @@ class Native(Bench):
         api = ExecutorApi(self.agent, self.streams, 15)
         address = ServerAddress("127.0.0.1", 5051, "127.0.0.1", 5051, "localhost")
         drivers = ExecutorDrivers(self.agent, api, self.streams, address, None, tokens, requires_tokens=bool(tokens))
-        runner = await serve(application("/slave(1)", []), "127.0.0.1", 0, receive=drivers.receive)
+        runner = await serve(create_application("/slave(1)", []), "127.0.0.1", 0, receive=drivers.receive)
         self.port = runner.addresses[0][1]
         try:
             yield drivers
@@ -90,7 +90,7 @@ async def replay(session: str) -> None:
             if each.sender != AGENT:
                 continue
             if each.name == "ShutdownExecutorMessage":
-                bench.agent.from_master(agent_protocol.ShutdownFramework(registered.framework_id))
+                bench.agent.handle_master_message(agent_protocol.ShutdownFramework(registered.framework_id))
             kind = getattr(messages, each.name)
             heard, wanted = await driver.take(kind), decode(kind, each.body, MediaType.PROTOBUF)
             if isinstance(heard, messages.RunTaskMessage):  # ours passes messages on, and older executors want an id
@@ -140,14 +140,14 @@ def test_the_life_of_an_executor(caplog: pytest.LogCaptureFixture) -> None:
             assert bench.states() == ["RUNNING"]
             bench.kill("b")
             assert (await driver.take(messages.KillTaskMessage)).task_id.value == "b"
-            bench.agent.from_master(agent_protocol.SchedulerMessage(FRAMEWORK_ID, CUSTOM.executor_id, b"to"))
+            bench.agent.handle_master_message(agent_protocol.SchedulerMessage(FRAMEWORK_ID, CUSTOM.executor_id, b"to"))
             assert (await driver.take(messages.FrameworkToExecutorMessage)).data == b"to"
             answer = messages.ExecutorToFrameworkMessage(AGENT_ID, FRAMEWORK_ID, CUSTOM.executor_id, b"fro")
             driver.master.send(answer)
             await eventually_async(
                 lambda: agent_protocol.ExecutorMessage(FRAMEWORK_ID, CUSTOM.executor_id, b"fro") in bench.sent
             )
-            bench.agent.from_master(agent_protocol.ShutdownExecutor(FRAMEWORK_ID, CUSTOM.executor_id))
+            bench.agent.handle_master_message(agent_protocol.ShutdownExecutor(FRAMEWORK_ID, CUSTOM.executor_id))
             await driver.take(messages.ShutdownExecutorMessage)
 
     asyncio.run(asyncio.wait_for(scenario(), 30))
@@ -157,14 +157,14 @@ def test_a_restarted_agent_finds_its_executors(tmp_path: Path) -> None:
     """They tell it what the one before has not acknowledged."""
 
     async def scenario() -> None:
-        find(str(tmp_path), strict=True, boot_id="b")
+        read_checkpoints(str(tmp_path), strict=True, boot_id="b")
         first = Native(Disk(tmp_path))
         async with first.serving() as drivers, native_driver(first.port, "executor(1)", AGENT) as driver:
             drivers.start()
             first.run(task("a"), executor=CUSTOM)
             await register(driver)
             await driver.take(messages.RunTaskMessage)
-            second = Native(Disk(tmp_path), find(str(tmp_path), strict=True, boot_id="b"))
+            second = Native(Disk(tmp_path), read_checkpoints(str(tmp_path), strict=True, boot_id="b"))
             async with second.serving() as again, native_driver(second.port, "executor(1)", AGENT) as later:
                 assert second.agent.missing
                 finished = update(driver, "a", TaskState.TASK_FINISHED, b"2" * 16)
@@ -188,9 +188,9 @@ def test_where_executors_need_tokens(caplog: pytest.LogCaptureFixture) -> None:
     async def scenario() -> None:
         bench, tokens = Native(), Tokens(b"key")
         bench.run(task("a"), executor=CUSTOM)
-        process = tokens.process(bench.launched[0].container_id)
+        process = tokens.make_process_name(bench.launched[0].container_id)
         agent = AgentAddress("10.0.0.1", 5051, AGENT_ID.value, tokens=tokens)
-        environment = executor_environment({}, agent, bench.framework, bench.launched[0], 5.0, 900.0, 2.0)
+        environment = make_executor_environment({}, agent, bench.framework, bench.launched[0], 5.0, 900.0, 2.0)
         assert environment["MESOS_SLAVE_PID"] == f"{process}@10.0.0.1:5051"
         async with (
             bench.serving(tokens) as drivers,

@@ -20,7 +20,7 @@ from mesosctl.facts.docker import DockerFacts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import File
-from mesosctl.runtime.http.local_peers import local_peer
+from mesosctl.runtime.http.local_peers import find_local_peer
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.docker import bridge
 from mesosctl.transport.endpoint import Endpoints
@@ -150,5 +150,5 @@ def test_the_agent_finds_the_socket_of_an_executor(address: str) -> None:
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     server = socket.create_server((address, 0), family=family)
     with server, socket.create_connection(server.getsockname()[:2]) as client:
-        peer = local_peer(client.getsockname()[:2], client.getpeername()[:2])
+        peer = find_local_peer(client.getsockname()[:2], client.getpeername()[:2])
         assert peer == (os.geteuid(), Path(f"/proc/self/fd/{client.fileno()}").stat().st_ino)

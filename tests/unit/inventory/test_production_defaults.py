@@ -17,7 +17,7 @@ from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.yaml_text import flow
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
-from mesosctl.runtime.agent.containerizer.isolation import isolators
+from mesosctl.runtime.agent.containerizer.isolation import make_isolators
 from mesosctl.runtime.docker.create import ContainerPlace, create_request
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import load
@@ -218,7 +218,7 @@ def test_an_agent_without_the_memory_controller_starts_with_a_warning(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     given = ["--master=127.0.0.1:1", f"--work_dir={tmp_path}", f"--cgroups_hierarchy={tmp_path}"]
-    assert isolators(load(AgentFlags, [*given, "--enforce_container_mem"], {})[0])
+    assert make_isolators(load(AgentFlags, [*given, "--enforce_container_mem"], {})[0])
     assert "The memory of tasks outside Docker is not limited" in caplog.text
 
 

@@ -13,7 +13,7 @@ CHECK = {"protocol": "HTTP", "gracePeriodSeconds": 0, "intervalSeconds": 5, "tim
 
 
 def diagnosis(world: World) -> Diagnosis:
-    (only,) = world.marathon.diagnoses()
+    (only,) = world.marathon.diagnose_all()
     return only
 
 

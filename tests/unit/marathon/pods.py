@@ -27,7 +27,7 @@ def shop(instances: int = 1, **fields: Any) -> dict[str, Any]:
 class Site(World):
     def __init__(self, options: Options | None = None, **more: Any) -> None:
         super().__init__(options, **more)
-        self.marathon.connected(None, FRAMEWORK)
+        self.marathon.on_connected(None, FRAMEWORK)
 
     def put_pod(self, raw: dict[str, Any], *, force: bool = False) -> Deployment:
         return self.marathon.update_root(lambda root: put(root, parse_pod(raw)), force=force)

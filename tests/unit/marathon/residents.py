@@ -36,7 +36,7 @@ class Site(World):
 
     def __init__(self, options: Options = OPTIONS, **more: Any) -> None:
         super().__init__(options, **more)
-        self.marathon.connected(None, FRAMEWORK)
+        self.marathon.on_connected(None, FRAMEWORK)
         self.reserved: dict[str, dict[str, tuple[Resource, ...]]] = {}
         """By host and label."""
         self._seen = 0
@@ -57,7 +57,7 @@ class Site(World):
             plain, id=msgspec.structs.replace(plain.id, value=f"s{self._seen}"), resources=(*plain.resources, *free)
         )
         before = len(self.effects.accepted)
-        self.marathon.offers([made])
+        self.marathon.handle_offers([made])
         launched = []
         for operation in self.effects.accepted[before:]:
             match operation.type:

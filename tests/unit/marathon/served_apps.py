@@ -32,7 +32,7 @@ class Cluster(World):
         self.marathon.note_ingress()
         table = self.marathon.routes
         revisions = {
-            route_key(route.app, route.index): table.live(owned, route).revision
+            route_key(route.app, route.index): table.make_live_route(owned, route).revision
             for owned in table.apps.values()
             for route in owned.exposure.routes
         }
@@ -56,7 +56,7 @@ class Cluster(World):
 
     @property
     def diagnosis(self) -> Diagnosis:
-        return self.marathon.diagnosis(self.marathon.apps["/web"])
+        return self.marathon.diagnose(self.marathon.apps["/web"])
 
     @property
     def states(self) -> list[str]:

@@ -166,7 +166,7 @@ class Cluster:
     def repeat(self) -> None:
         """Something that was told already."""
         if self.recent:
-            self.world.marathon.status(self.random.choice(self.recent))
+            self.world.marathon.handle_status(self.random.choice(self.recent))
 
     def run(self) -> None:
         self._news(TaskState.TASK_STAGING, RUNNING)
@@ -198,7 +198,7 @@ class Cluster:
         probes, self.world.effects.probes = self.world.effects.probes, []
         for probe in probes:
             good = probe.purpose is Purpose.READINESS or self.random.random() < 0.9
-            self.world.marathon.probed(probe, ProbeResult(True, 200 if good else 500))
+            self.world.marathon.handle_probe_result(probe, ProbeResult(True, 200 if good else 500))
 
     def wait(self) -> None:
         self.world.clock.advance(self.random.choice((1, 7, 40)))
@@ -310,4 +310,4 @@ class Cluster:
                     self.tell(killed, TaskState.TASK_KILLED)
             probes, self.world.effects.probes = self.world.effects.probes, []
             for probe in probes:
-                self.world.marathon.probed(probe, ProbeResult(True, 200))
+                self.world.marathon.handle_probe_result(probe, ProbeResult(True, 200))

@@ -119,7 +119,7 @@ def test_a_restart_of_docker_is_no_crash_in_the_history(apache_mesos, kind):
 
     crash(world, launch(world), "Container exited with status 125")
 
-    assert [event.kind for event in world.marathon.history.of("/a").incidents] == [kind]
+    assert [event.kind for event in world.marathon.history.get_history("/a").incidents] == [kind]
 
 
 def test_logs_leave_out_only_the_routine_lines_of_apaches_executors():

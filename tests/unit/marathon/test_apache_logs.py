@@ -51,8 +51,8 @@ def read(monkeypatch):
         async def agents(request):
             return web.json_response({"slaves": [{"id": "S0", "hostname": "h1", "pid": pid}]})
 
-        monkeypatch.setattr(logs, "_chosen", lambda *_: (place, ended))
-        monkeypatch.setattr(logs, "answer", lambda request, document: document)
+        monkeypatch.setattr(logs, "_select_source", lambda *_: (place, ended))
+        monkeypatch.setattr(logs, "make_json_response", lambda request, document: document)
         async with server(web.post("/api/v1", read_file)) as agent, server(web.get(route, agents)) as master:
             pid = f"slave(1)@{agent.host}:{agent.port}"
             if not agent_runs:

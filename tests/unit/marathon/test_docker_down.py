@@ -37,7 +37,7 @@ def test_an_app_that_fits_nowhere_else_says_where_docker_is_down_and_starts_once
     world.offer("a2", resources="cpus:0.5;mem:100")
     world.offer("a3", resources="cpus:0.5;mem:100", attributes=DOWN)
 
-    (diagnosis,) = world.marathon.diagnoses()
+    (diagnosis,) = world.marathon.diagnose_all()
     assert (diagnosis.cause, diagnosis.message) == ("docker", "Docker is down on a1, and it fits on no other agent")
     assert len(world.offer("a1")) == 1
 

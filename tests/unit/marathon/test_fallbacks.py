@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from mesosctl.runtime.balancing.backends import usable
+from mesosctl.runtime.balancing.backends import select_upstreams
 from mesosctl.runtime.marathon.core.effects import ProbeResult, Purpose
 from mesosctl.runtime.marathon.core.fallbacks import REMEMBER_SECONDS
 from mesosctl.runtime.marathon.core.structs import Condition
@@ -41,7 +41,7 @@ def answer(world: World, *, tasks: bool = True, agents: bool = True) -> None:
     while world.effects.probes:
         probe = world.effects.probes.pop(0)
         is_connected = agents if probe.purpose is Purpose.HOST else tasks
-        world.marathon.probed(probe, ProbeResult(is_connected, 200 if is_connected else None))
+        world.marathon.handle_probe_result(probe, ProbeResult(is_connected, 200 if is_connected else None))
     world.clock.advance(0)
 
 
@@ -62,12 +62,12 @@ def lost(**fields: Any) -> tuple[World, str]:
 def routed(world: World) -> list[str]:
     """The tasks to which a newly started ingress sends requests."""
     owned = world.marathon.routes.apps["/web"]
-    upstreams = world.marathon.routes.live(owned, owned.exposure.routes[0]).route.upstreams
-    return [upstream.task for upstream in usable(upstreams, set())]
+    upstreams = world.marathon.routes.make_live_route(owned, owned.exposure.routes[0]).route.upstreams
+    return [upstream.task for upstream in select_upstreams(upstreams, set())]
 
 
 def replaced(world: World, id: str = "/web") -> list[tuple[str, bool]]:
-    return [(task.id, task.given_up) for task in world.marathon.diagnosis(world.marathon.specs[id]).replaced]
+    return [(task.id, task.given_up) for task in world.marathon.diagnose(world.marathon.specs[id]).replaced]
 
 
 def killed(world: World) -> list[str]:
@@ -123,7 +123,7 @@ def test_a_task_that_was_never_ready_gets_no_requests() -> None:
 
 def test_all_unreachable_tasks_share_the_load() -> None:
     upstreams = tuple(Upstream(task, "a1", 1, "unreachable") for task in ("first", "last"))
-    assert usable(upstreams, {"last"}) == list(upstreams)
+    assert select_upstreams(upstreams, {"last"}) == list(upstreams)
 
 
 def test_a_returning_task_does_not_break_a_constraint() -> None:
@@ -147,7 +147,7 @@ def test_a_container_keeps_its_address_through_the_loss() -> None:
     world.status(task, container_status=address)
     for state in (UNREACHABLE, TaskState.TASK_RUNNING):
         world.status(task, state)
-        assert world.marathon.instance_of(task).task.addresses == ("10.9.9.9",)
+        assert world.marathon.find_instance(task).task.addresses == ("10.9.9.9",)
 
 
 def test_a_pod_is_remembered_and_stays() -> None:
@@ -184,7 +184,7 @@ def test_the_task_is_forgotten(reason: str, is_replaced: bool) -> None:
         assert [(old, "agent-a1")] in world.effects.reconciled
         world.status(old, TaskState.TASK_GONE_BY_OPERATOR)
     else:
-        world.marathon.offers([replace(offer("a1", url=url("a1")), agent_id=AgentID("another"))])
+        world.marathon.handle_offers([replace(offer("a1", url=url("a1")), agent_id=AgentID("another"))])
     assert replaced(world) == []
     assert old not in routed(world)
 

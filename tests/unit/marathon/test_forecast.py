@@ -41,12 +41,12 @@ def test_a_release_on_an_agent_with_100_mb_free(fields: dict[str, Any], mem: int
         agent_info=AgentInfo(hostname="a1", id=AgentID("agent-a1")),
         active=True,
         version="",
-        total_resources=Resources.parse("cpus:8;mem:1000;ports:[1-9]").messages(),
-        allocated_resources=Resources.parse("mem:900").allocated_to("r").messages(),
+        total_resources=Resources.parse("cpus:8;mem:1000;ports:[1-9]").to_messages(),
+        allocated_resources=Resources.parse("mem:900").allocated_to("r").to_messages(),
     )
     archive = SimpleNamespace(framework_id="f")
     context = SimpleNamespace(marathon=world.marathon, master=object(), archive=archive, setup=Setup(role="r"))
     released = update_app(world.marathon.apps["/a"], {"mem": mem})
-    with mock.patch.object(forecast, "_agents", return_value=[agent]):
-        warnings = asyncio.run(forecast.lack_of_room(context, None, [released]))
+    with mock.patch.object(forecast, "_fetch_agents", return_value=[agent]):
+        warnings = asyncio.run(forecast.forecast_lack_of_room(context, None, [released]))
     assert [words in warning.message for warning in warnings] == ([True] if words else [])

@@ -22,15 +22,15 @@ def runs(line: str, count: int = 70) -> list[float]:
 
 def spellings(line: str) -> list[str]:
     """The lines that the warning about this one proposes. Each is valid, and has no warning itself."""
-    [warning] = cron.warnings(JobSchedule("s", line), NOW, "")
+    [warning] = cron.find_warnings(JobSchedule("s", line), NOW, "")
     proposed = re.findall(r'"(.*?)"', warning.fix)
     for schedule in (JobSchedule("s", spelling) for spelling in proposed):
-        assert [*cron.violations(schedule, NOW, ""), *cron.warnings(schedule, NOW, "")] == []
+        assert [*cron.find_violations(schedule, NOW, ""), *cron.find_warnings(schedule, NOW, "")] == []
     return proposed
 
 
 def test_both_day_fields_keep_their_meaning_and_the_warning_shows_the_runs() -> None:
-    [warning] = cron.warnings(JobSchedule("s", "0 9 1-7 * 1"), NOW, "/schedules(0)")
+    [warning] = cron.find_warnings(JobSchedule("s", "0 9 1-7 * 1"), NOW, "/schedules(0)")
     assert (warning.path, warning.code) == ("/schedules(0)/cron", "ambiguous-schedule")
     assert "Next runs: Mon 2026-12-28 09:00, Fri 2027-01-01 09:00, Sat 2027-01-02 09:00" in warning.message
     first_monday, by_day, by_weekday = spellings("0 9 1-7 * 1")
@@ -58,12 +58,12 @@ def test_a_weekday_by_name_gets_a_valid_spelling() -> None:
 
 @pytest.mark.parametrize("line", ["30 2 * * *", "*/15 9-17 * * 1-5", "* * * * *", "0 0 1 * *", "0 9 * * 1#1"])
 def test_an_ordinary_line_has_no_warning(line: str) -> None:
-    assert list(cron.warnings(JobSchedule("s", line, "Europe/Berlin"), NOW, "")) == []
+    assert list(cron.find_warnings(JobSchedule("s", line, "Europe/Berlin"), NOW, "")) == []
 
 
 def test_a_nickname_is_stored_as_five_fields() -> None:
-    assert cron.normalized(JobSchedule("s", "@daily", "Z")) == JobSchedule("s", "0 0 * * *", "UTC")
-    [refusal] = cron.violations(cron.normalized(JobSchedule("s", "@reboot")), NOW, "")
+    assert cron.normalize_schedule(JobSchedule("s", "@daily", "Z")) == JobSchedule("s", "0 0 * * *", "UTC")
+    [refusal] = cron.find_violations(cron.normalize_schedule(JobSchedule("s", "@reboot")), NOW, "")
     assert "one of @hourly, @daily" in refusal.message
 
 
@@ -72,10 +72,10 @@ def test_a_nickname_is_stored_as_five_fields() -> None:
     [("GMT+2", "Etc/GMT-2"), ("+02:00", "Etc/GMT-2"), ("UTC-10", "Etc/GMT+10"), ("europe/berln", "mean Europe/Berlin")],
 )
 def test_an_unknown_zone_is_refused_with_its_name_here(zone: str, advice: str) -> None:
-    [refusal] = cron.violations(JobSchedule("s", "0 0 * * *", zone), NOW, "")
+    [refusal] = cron.find_violations(JobSchedule("s", "0 0 * * *", zone), NOW, "")
     assert advice in refusal.fix
 
 
 def test_a_zone_with_the_sign_of_posix_has_a_warning() -> None:
-    [warning] = cron.warnings(JobSchedule("s", "0 0 * * *", "Etc/GMT+2"), NOW, "")
+    [warning] = cron.find_warnings(JobSchedule("s", "0 0 * * *", "Etc/GMT+2"), NOW, "")
     assert (warning.path, "2 h behind UTC" in warning.message) == ("/timezone", True)

@@ -15,7 +15,7 @@ from mesosctl.runtime import docker_down
 from mesosctl.runtime.marathon.core import timetable
 from mesosctl.runtime.marathon.core.effects import StateChange
 from mesosctl.runtime.marathon.core.job_runner import ONE_OFF_SECONDS
-from mesosctl.runtime.marathon.core.job_runs import KEPT_RUNS, owner
+from mesosctl.runtime.marathon.core.job_runs import KEPT_RUNS, parse_task_id
 from mesosctl.runtime.marathon.core.job_structs import JobState
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.archive import Archive
@@ -95,7 +95,7 @@ def test_run_takes_what_apps_leave_and_is_not_an_app() -> None:
     leader.put({"id": "/web", "cmd": "serve", "cpus": 5})
     run = leader.jobs.run(ID)
     assert [task.name for task in leader.offer()] == ["web"]
-    assert (leader.effects.suppressed, leader.jobs.obstacle(ID)) == (0, "needs 5 CPUs; the largest offer has 3")
+    assert (leader.effects.suppressed, leader.jobs.explain_waiting(ID)) == (0, "needs 5 CPUs; the largest offer has 3")
     (task,) = leader.offer("a2")
     assert (task.name, task.discovery, leader.effects.suppressed) == (f"{run.id}.dump.shop", None, 1)
     assert {each.name for each in task.resources} == {"cpus", "mem"}
@@ -204,7 +204,7 @@ def test_next_leader_repeats_a_kill_and_does_not_restart_the_stopped_run() -> No
 def test_exit_code_survives_a_reconciliation_that_overtakes_it() -> None:
     leader = Leader().define()
     task = leader.started()
-    leader.marathon.status(TaskStatus(TaskID(task), TaskState.TASK_FAILED, reason=_Reason.REASON_RECONCILIATION))
+    leader.marathon.handle_status(TaskStatus(TaskID(task), TaskState.TASK_FAILED, reason=_Reason.REASON_RECONCILIATION))
     leader.status(task, TaskState.TASK_FAILED, message=EXIT_3)
     assert [run.exit_code for run in leader.state.finished] == [3]
 
@@ -280,7 +280,7 @@ def test_daylight_saving_neither_skips_nor_repeats_a_run(cron: str, day: str, ex
     schedule, start = JobSchedule("s", cron, "Europe/Berlin"), datetime.fromisoformat(f"{day}T00:00:05Z").timestamp()
     state, times = JobState(planned_until=start), []
     for step in range(3 * 144):
-        state, planned = timetable.take_due(schedule, state, start + 600 * step)
+        state, planned = timetable.take_due_time(schedule, state, start + 600 * step)
         times += [f"{datetime.fromtimestamp(planned, UTC):%d %H:%M}"] if planned else []
     assert (times[: len(expected)], state.missed_count) == (expected, 0)
 
@@ -319,7 +319,7 @@ def play(crashes_at: Callable[[int], bool], steps: Callable[[], float]) -> tuple
             has_crashed = True
         planned_times |= {run.id: run.planned_at for run in leader.state.active}
         for task in (each.task_id.value for each in leader.effects.tasks()):
-            launches[planned_times[(owner(task) or "")[1]]] += 1
+            launches[planned_times[(parse_task_id(task) or "")[1]]] += 1
             unacknowledged[task] = [TaskState.TASK_RUNNING, TaskState.TASK_FINISHED]
         leader.effects.accepted.clear()
         if has_crashed:

@@ -8,10 +8,10 @@ from msgspec.structs import replace
 from mesosctl.runtime.marathon.api.alert_metrics import (
     SHOWN_SECONDS,
     STALLED_SECONDS,
-    of_app,
-    of_job,
-    of_orders,
-    of_urls,
+    find_app_conditions,
+    find_certificate_order_conditions,
+    find_job_conditions,
+    find_url_conditions,
 )
 from mesosctl.runtime.marathon.core.job_structs import JobState, MissedRuns, Run, RunTask
 from mesosctl.runtime.marathon.core.serving import STALE_SECONDS
@@ -29,7 +29,7 @@ NOW = 10_000.0
 
 
 def conditions(world: World) -> dict[str, str]:
-    return {each.metric: each.reason for each in of_app(diagnosis(world))}
+    return {each.metric: each.reason for each in find_app_conditions(diagnosis(world))}
 
 
 def finished(seconds_ago: float, exit_code: int) -> Run:
@@ -76,7 +76,7 @@ def test_deployment_without_a_ready_instance_is_stuck_in_the_end() -> None:
     starting = diagnosis(world)
     for ready, is_stuck in ((0, True), (1, False)):
         late = replace(starting, deploying=replace(starting.deploying, seconds=STALLED_SECONDS, ready=ready))
-        assert ("deploying.stuck" in [each.metric for each in of_app(late)]) is is_stuck
+        assert ("deploying.stuck" in [each.metric for each in find_app_conditions(late)]) is is_stuck
 
 
 @pytest.mark.parametrize(
@@ -89,19 +89,22 @@ def test_deployment_without_a_ready_instance_is_stuck_in_the_end() -> None:
     ],
 )
 def test_job_is_failing_until_a_run_succeeds_and_for_at_least_a_minute(nightly, runs, is_failing) -> None:
-    assert list(of_job(nightly, JobState(finished=runs), NOW)) == [("job.failing", "exit status 3", 1)] * is_failing
+    assert (
+        list(find_job_conditions(nightly, JobState(finished=runs), NOW))
+        == [("job.failing", "exit status 3", 1)] * is_failing
+    )
 
 
 def test_url_is_not_served_if_one_host_says_so_and_unconfirmed_while_one_is_silent() -> None:
     cluster = Cluster()
     cluster.deploy(SHOP)
-    assert not list(of_urls(cluster.diagnosis.urls))
+    assert not list(find_url_conditions(cluster.diagnosis.urls))
     cluster.report("h2", *cluster.refusals())
     reason = "https://shop.example/: the ingress on h2 cannot connect to its tasks: connection refused"
-    assert list(of_urls(cluster.diagnosis.urls)) == [("not.served", reason, 1)]
+    assert list(find_url_conditions(cluster.diagnosis.urls)) == [("not.served", reason, 1)]
     cluster.clock.advance(STALE_SECONDS)
     cluster.report("h1")
-    assert list(of_urls(cluster.diagnosis.urls)) == [("serving.unconfirmed", "", 1)]
+    assert list(find_url_conditions(cluster.diagnosis.urls)) == [("serving.unconfirmed", "", 1)]
 
 
 def test_failed_order_belongs_to_the_app_of_its_name_until_that_host_reports_a_success() -> None:
@@ -112,28 +115,30 @@ def test_failed_order_belongs_to_the_app_of_its_name_until_that_host_reports_a_s
     cluster.clock.advance(STALE_SECONDS)
     cluster.report("h1")
     reason = "the order for shop.example has failed on h2: NXDOMAIN"
-    assert list(of_orders(serving.failed_orders(app))) == [("order.failing", reason, 1)]
-    assert [(warning.code, warning.message) for warning in serving.warnings(app)] == [("order-failed", reason)]
+    assert list(find_certificate_order_conditions(serving.describe_failed_orders(app))) == [
+        ("order.failing", reason, 1)
+    ]
+    assert [(warning.code, warning.message) for warning in serving.find_warnings(app)] == [("order-failed", reason)]
     cluster.report("h2")
-    assert not list(of_orders(serving.failed_orders(app)))
+    assert not list(find_certificate_order_conditions(serving.describe_failed_orders(app)))
 
 
 def test_run_that_is_restarted_without_end_is_failing(nightly: JobSpec) -> None:
     for attempts, expected in ((2, []), (3, ["job.failing"])):
         run = Run("r", NOW, tasks=finished(1, 3).tasks * attempts, exit_code=3)
-        assert [each.metric for each in of_job(nightly, JobState(active=(run,)), NOW)] == expected
+        assert [each.metric for each in find_job_conditions(nightly, JobState(active=(run,)), NOW)] == expected
 
 
 def test_one_off_job_is_not_reported(nightly: JobSpec) -> None:
     one_off = replace(nightly, labels={ONE_OFF: "true"}, schedules=())
-    assert not list(of_job(one_off, JobState(finished=(finished(1, 3),)), NOW))
+    assert not list(find_job_conditions(one_off, JobState(finished=(finished(1, 3),)), NOW))
 
 
 @pytest.mark.parametrize(("launched", "is_missing"), [(5000, True), (1, True), (SHOWN_SECONDS, False)])
 def test_missed_run_is_reported_until_a_minute_after_the_next_launch(nightly, launched, is_missing) -> None:
     state = JobState(missed=(MissedRuns(NOW - 1000, 1, "full"),), finished=(finished(launched, 0),))
-    assert list(of_job(nightly, state, NOW)) == [("job.missing", "full", 1)] * is_missing
-    assert not list(of_job(replace(nightly, schedules=()), state, NOW))
+    assert list(find_job_conditions(nightly, state, NOW)) == [("job.missing", "full", 1)] * is_missing
+    assert not list(find_job_conditions(replace(nightly, schedules=()), state, NOW))
 
 
 @api_test

@@ -11,7 +11,7 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 from mesosctl.runtime.marathon import event_bus
-from mesosctl.runtime.marathon.api.selectors import selector
+from mesosctl.runtime.marathon.api.selectors import parse_selector
 from mesosctl.shared.marathon_model import App, app_json, group_json
 from tests.unit.marathon_api import Api, api_test, serving
 
@@ -403,4 +403,4 @@ SELECTORS = [
 
 @pytest.mark.parametrize(("text", "expected"), SELECTORS)
 def test_a_selector_matches_labels(text: str, expected: bool) -> None:
-    assert selector(text)(LABELS) is expected
+    assert parse_selector(text)(LABELS) is expected

@@ -68,8 +68,10 @@ def test_a_stored_app_that_cannot_be_launched_is_set_aside_and_can_be_deleted(ra
 
 
 def test_an_exception_sets_only_its_app_aside_until_a_launch_succeeds(monkeypatch: pytest.MonkeyPatch) -> None:
-    real = launch_queue.task_info
-    monkeypatch.setattr(launch_queue, "task_info", lambda app, *rest: 1 / 0 if app.id == "/a" else real(app, *rest))
+    real = launch_queue.make_task_info
+    monkeypatch.setattr(
+        launch_queue, "make_task_info", lambda app, *rest: 1 / 0 if app.id == "/a" else real(app, *rest)
+    )
     world = with_stored(APP)
     world.settle()
     (item,) = world.marathon.set_aside()
@@ -85,7 +87,7 @@ def test_a_slow_expression_is_the_reason_why_its_app_waits() -> None:
     world = with_stored({**APP, "constraints": [["name", "UNLIKE", "(a|aa)+$"]]})
     for _ in range(2):  # the other app may use the first offer
         world.offer(attributes={"name": "a" * 70 + "b"})
-    assert "takes too long to match on a1" in world.marathon.diagnosis(world.marathon.specs["/a"]).message
+    assert "takes too long to match on a1" in world.marathon.diagnose(world.marathon.specs["/a"]).message
 
 
 def test_a_stored_app_over_a_limit_is_launched_in_a_call_of_its_own() -> None:
@@ -117,7 +119,7 @@ def deploy(raw: dict[str, Any]) -> None:
     world.clock.advance(0)
     for task in world.offer(resources="cpus:8;mem:8192;disk:10000;ports:[31000-32000]")[:1]:
         world.status(task.task_id.value)
-    world.marathon.diagnoses()
+    world.marathon.diagnose_all()
 
 
 @pytest.mark.parametrize(

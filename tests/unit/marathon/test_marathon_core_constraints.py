@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from mesosctl.runtime.marathon.core.offer_matching import agent_of, fits
+from mesosctl.runtime.marathon.core.offer_matching import agent_of, meets_constraints
 from mesosctl.runtime.protocol.resources import Attribute, Value
 from mesosctl.shared.marathon_model import Constraint, allows
 from tests.unit.marathon_core import offer
@@ -53,12 +53,12 @@ def test_constraints_select_agents_for_another_instance(constraint: tuple[str, .
     field, operator, *value = constraint
     asked = Constraint(field, operator, value[0] if value else None)  # type: ignore[arg-type]
     others = [AGENTS[name] for name in placed.split()]
-    assert [name for name, agent in AGENTS.items() if fits([asked], agent, others)] == taking.split()
+    assert [name for name, agent in AGENTS.items() if meets_constraints([asked], agent, others)] == taking.split()
 
 
 def test_all_must_fit() -> None:
     both = [Constraint("rack", "LIKE", "r1"), Constraint("hostname", "UNIQUE")]
-    assert [name for name, agent in AGENTS.items() if fits(both, agent, [A1])] == ["a2"]
+    assert [name for name, agent in AGENTS.items() if meets_constraints(both, agent, [A1])] == ["a2"]
 
 
 @pytest.mark.parametrize(
@@ -75,7 +75,7 @@ def test_all_must_fit() -> None:
 )
 def test_attributes_are_compared_as_text(attribute: Attribute, text: str) -> None:
     agent = agent_of(msgspec.structs.replace(offer("a"), attributes=(attribute,)))
-    assert fits([Constraint("x", "IS", text)], agent, [])
+    assert meets_constraints([Constraint("x", "IS", text)], agent, [])
 
 
 @pytest.mark.parametrize(

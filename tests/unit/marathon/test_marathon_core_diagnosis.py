@@ -301,7 +301,7 @@ def test_only_a_grace_period_other_than_the_default_extends_the_patience(grace: 
     launch(world)
     world.clock.advance(seconds - 1)
     assert not failure(world)
-    world.marathon.probed(world.effects.probes[-1], ProbeResult(connected=True))  # its port is open
+    world.marathon.handle_probe_result(world.effects.probes[-1], ProbeResult(connected=True))  # its port is open
     world.clock.advance(1)
     assert failure(world) == f"is not healthy after {seconds} s: no health check has passed on a1"
 
@@ -351,7 +351,7 @@ def test_a_kill_for_lack_of_memory_is_named_in_the_diagnosis_and_the_history(mes
     reason = TaskStatus.Reason.REASON_CONTAINER_LIMITATION_MEMORY
     world.status(launch(world), TaskState.TASK_FAILED, reason=reason, message=message)
     assert told(world)[2] == "crashed once, out of memory (mem: 10), next start in 12 s"
-    (incident,) = world.marathon.history.of("/a").incidents
+    (incident,) = world.marathon.history.get_history("/a").incidents
     assert incident.message == "instance crashed on a1, out of memory (mem: 10)"
 
 
@@ -385,7 +385,7 @@ def test_an_app_that_cannot_be_placed_waits_while_another_of_its_release_moves()
 
     def is_stuck() -> bool:
         world.clock.advance(PATIENCE)
-        deploying = world.marathon.diagnoses()[1].deploying
+        deploying = world.marathon.diagnose_all()[1].deploying
         return bool(deploying and deploying.stuck)
 
     assert not is_stuck()
@@ -396,7 +396,7 @@ def test_an_app_that_cannot_be_placed_waits_while_another_of_its_release_moves()
 def test_a_deployment_names_the_dependency_that_it_waits_for() -> None:
     world = World()
     world.put(APP, APP | {"id": "b", "dependencies": ["/a"]})
-    deploying = world.marathon.diagnoses()[1].deploying
+    deploying = world.marathon.diagnose_all()[1].deploying
     assert deploying
     assert (deploying.waits_for, deploying.reason) == ("other-apps", "waiting for /a")
 
@@ -422,7 +422,7 @@ def test_an_app_without_offers_or_master_waits() -> None:
     world.put(APP)
     world.clock.advance(OFFER_SECONDS)
     assert told(world)[:2] == ("waiting", "no-offers")
-    world.marathon.disconnected()
+    world.marathon.on_disconnected()
     assert told(world)[:2] == ("waiting", "no-master")
 
 
@@ -476,7 +476,7 @@ def test_a_reinstalled_host_is_not_called_unreachable() -> None:
     site.offer("a1")
     assert told(site)[2] == "its volume is on a4, which is unreachable"
 
-    site.marathon.offers([msgspec.structs.replace(offer("new"), hostname="a4")])
+    site.marathon.handle_offers([msgspec.structs.replace(offer("new"), hostname="a4")])
     site.offer("a1")
     assert told(site) == ("waiting", "volume", "its volume was on a4, which came back as a new agent without it")
 

@@ -29,10 +29,12 @@ def test_a_new_leader_asks_how_the_old_ones_are_before_it_kills_any() -> None:
     ill, well = probes[:2], probes[2:]
     assert len(well) == 2  # asked at once: the tasks are older than the delay
     for probe in (*ill, *well):
-        after.marathon.probed(probe, ProbeResult(connected=True, status=200 if probe in well else 500))
+        after.marathon.handle_probe_result(probe, ProbeResult(connected=True, status=200 if probe in well else 500))
     after.clock.advance(400)  # the grace period, too
     for probe in after.effects.probes:
-        after.marathon.probed(probe, ProbeResult(connected=True, status=200 if probe.task_id in str(well) else 500))
+        after.marathon.handle_probe_result(
+            probe, ProbeResult(connected=True, status=200 if probe.task_id in str(well) else 500)
+        )
     after.clock.advance(0)
     assert {task for task, _, _ in after.effects.kills} == {probe.task_id for probe in ill}
 

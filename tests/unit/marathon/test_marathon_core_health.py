@@ -218,7 +218,7 @@ def test_an_upgrade_waits_for_readiness() -> None:
     world.clock.advance(0)
     [probe] = world.effects.probes
     assert (probe.purpose, probe.path, probe.timeout) == (Purpose.READINESS, "/ready", 3)
-    world.marathon.probed(probe, ProbeResult(True, 503))
+    world.marathon.handle_probe_result(probe, ProbeResult(True, 503))
     world.effects.probes.clear()
     [progress] = world.marathon.deployments
     assert [(r.name, r.ready, r.status) for r in progress.readiness] == [("ready", False, None)]
@@ -253,7 +253,7 @@ def test_readiness_and_health_both() -> None:
     world.clock.advance(0)
     [probe] = world.effects.probes
     world.effects.probes.clear()
-    world.marathon.probed(probe, ProbeResult(True, 200, content_type="text/plain", body="soon"))
+    world.marathon.handle_probe_result(probe, ProbeResult(True, 200, content_type="text/plain", body="soon"))
     [progress] = world.marathon.deployments
     assert [(r.status, r.content_type, r.body) for r in progress.readiness] == [(200, "text/plain", "soon")]
     world.clock.advance(5)
@@ -273,9 +273,9 @@ def test_an_upgrade_stops_at_unhealthy_instances_and_keeps_the_old_ones() -> Non
     for _ in range(20):
         world.settle(rounds=1)
         for probe in list(world.effects.probes):
-            instance = world.marathon.instance_of(probe.task_id)
+            instance = world.marathon.find_instance(probe.task_id)
             good = instance is not None and instance.app.cmd == "serve"
-            world.marathon.probed(probe, ProbeResult(True, 200 if good else 500))
+            world.marathon.handle_probe_result(probe, ProbeResult(True, 200 if good else 500))
         world.effects.probes.clear()
         world.clock.advance(10)
     assert world.marathon.deployments

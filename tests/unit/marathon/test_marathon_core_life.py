@@ -157,7 +157,7 @@ def test_others_have_their_turn_while_many_instances_begin_and_end(slow: World) 
 def test_others_have_their_turn_between_many_launches(slow: World) -> None:
     slow.put({**SLEEP, "instances": 100})
     slow.clock.advance(0)
-    slow.marathon.offers([offer(f"a{number}", f"o{number}") for number in range(20)])
+    slow.marathon.handle_offers([offer(f"a{number}", f"o{number}") for number in range(20)])
     assert len(slow.effects.tasks()) < 100
     slow.clock.advance(0)
     assert len(slow.effects.tasks()) == 100
@@ -167,7 +167,7 @@ def test_others_have_their_turn_between_many_launches(slow: World) -> None:
 def test_others_have_their_turn_while_an_offer_is_shown_to_many_apps(slow: World) -> None:
     slow.put(*({**SLEEP, "id": f"app-{number}", "cpus": 1000} for number in range(30)))
     slow.clock.advance(1)
-    slow.marathon.offers([offer()])
+    slow.marathon.handle_offers([offer()])
     assert not slow.effects.declined
     slow.clock.advance(0)
     assert len(slow.effects.declined) == 1
@@ -178,7 +178,7 @@ def test_jobs_can_be_removed_while_an_offer_is_shown_to_them(slow: World) -> Non
     for id in ids:
         jobs.put(admit_job({"id": id, "run": {"cmd": "x", "cpus": 1000, "mem": 32}}, Setup()))
         jobs.run(id)
-    slow.marathon.offers([offer()])
+    slow.marathon.handle_offers([offer()])
     assert not slow.effects.declined
     for id in ids:
         jobs.remove(id)

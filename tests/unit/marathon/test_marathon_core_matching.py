@@ -22,7 +22,9 @@ APP: dict[str, Any] = {"id": "a", "cmd": "x", "cpus": 1, "mem": 100}
 
 
 def match(raw: dict[str, Any], of: Offer, options: Options | None = None) -> Match | tuple[str, ...]:
-    return Matcher(options or Options(), Random(1)).match(parse_app({**APP, **raw}), RemainingOffer.of(of), (), NOW)
+    return Matcher(options or Options(), Random(1)).match(
+        parse_app({**APP, **raw}), RemainingOffer.from_offer(of), (), NOW
+    )
 
 
 @pytest.mark.parametrize(
@@ -61,8 +63,8 @@ def test_what_must_be_there(app: dict[str, Any], resources: str, reasons: str | 
 def test_reserved_resources_are_used_first() -> None:
     found = match({"portDefinitions": []}, offer(resources="cpus:4;cpus(r):0.6;mem:200"), Options(role="r"))
     assert isinstance(found, Match)
-    assert found.resources == Resources.parse("cpus(r):0.6;cpus:0.4;mem:100").messages(Form.SIMPLE)
-    assert found.left.scalar("cpus", 3.6, ("*", "r"))
+    assert found.resources == Resources.parse("cpus(r):0.6;cpus:0.4;mem:100").to_messages(Form.SIMPLE)
+    assert found.left.take_scalar("cpus", 3.6, ("*", "r"))
 
 
 def test_dynamic_reservations_are_left_to_those_who_made_them() -> None:
@@ -115,7 +117,7 @@ def test_an_agent_in_maintenance_is_not_used(begins: float, lasts: float | None,
 
 @pytest.mark.parametrize(("begins", "is_used"), [(59, False), (61, True)])
 def test_an_agent_is_avoided_for_draining_seconds_before_its_maintenance(begins: float, is_used: bool) -> None:
-    remaining = RemainingOffer.of(offer(unavailability=Unavailability(TimeInfo(int((NOW + begins) * 1e9)))))
+    remaining = RemainingOffer.from_offer(offer(unavailability=Unavailability(TimeInfo(int((NOW + begins) * 1e9)))))
     matcher = Matcher(Options(draining_seconds=60), Random(0))
     assert isinstance(matcher.match(parse_app({"id": "/a", "cmd": "x"}), remaining, (), NOW), Match) is is_used
 
@@ -150,7 +152,7 @@ def test_another_region_is_used_only_by_those_who_say_so(constraints: list[list[
     matcher = Matcher(Options(), Random(1))
     matcher.region = "home"
     app = parse_app({**APP, "constraints": constraints})
-    found = matcher.match(app, RemainingOffer.of(offer(domain=(region, "z1"))), (), NOW)
+    found = matcher.match(app, RemainingOffer.from_offer(offer(domain=(region, "z1"))), (), NOW)
     assert isinstance(found, Match) if used else found == ("UnfulfilledConstraint",)
 
 

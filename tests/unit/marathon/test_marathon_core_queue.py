@@ -48,7 +48,7 @@ def test_many_are_launched_in_parts_and_the_rest_of_the_offer_is_not_declined() 
 def test_offers_that_come_together_share_an_app(constraints: list[list[str]]) -> None:
     world = World()
     world.put({**APP, "id": "a", "instances": 9, "constraints": constraints})
-    world.marathon.offers([offer(name, name, attributes={"rack": f"r{name}"}) for name in ("a1", "a2", "a3")])
+    world.marathon.handle_offers([offer(name, name, attributes={"rack": f"r{name}"}) for name in ("a1", "a2", "a3")])
     assert Counter(task.agent_id.value for task in world.effects.tasks()) == dict.fromkeys(
         ("agent-a1", "agent-a2", "agent-a3"), 3
     )
@@ -57,7 +57,7 @@ def test_offers_that_come_together_share_an_app(constraints: list[list[str]]) ->
 def test_one_of_a_kind_on_each_agent() -> None:
     world = World()
     world.put({**APP, "id": "a", "instances": 5, "constraints": [["hostname", "UNIQUE"]]})
-    world.marathon.offers([offer(name, name) for name in ("a1", "a2")])
+    world.marathon.handle_offers([offer(name, name) for name in ("a1", "a2")])
     assert sorted(task.agent_id.value for task in world.effects.tasks()) == ["agent-a1", "agent-a2"]
     assert world.offer("a1") == []
 
@@ -117,11 +117,11 @@ def test_offers_are_declined_and_when_nothing_waits_none_are_wanted() -> None:
 
 def test_without_a_master_nothing_is_asked() -> None:
     world = World()
-    world.marathon.disconnected()
+    world.marathon.on_disconnected()
     world.put({**APP, "id": "a"})
     world.clock.advance(100)
     assert world.effects.revives == 0
-    world.marathon.connected()
+    world.marathon.on_connected()
     assert world.effects.revives == 1
 
 

@@ -31,15 +31,15 @@ def test_backoff_grows_to_its_maximum() -> None:
     delays = []
     now = 100.0
     for _ in range(4):
-        delays.append(backoff.failed(one, now) - now)
+        delays.append(backoff.record_failure(one, now) - now)
         now = backoff.until(one)
     assert delays == [2, 6, 18, 20]
-    assert backoff.failed(one, now + 21) == now + 21 + 2  # all was well for long enough
+    assert backoff.record_failure(one, now + 21) == now + 21 + 2  # all was well for long enough
 
 
 def test_backoff_belongs_to_a_configuration() -> None:
     backoff = LaunchDelays()
-    backoff.failed(app(), 100.0)
+    backoff.record_failure(app(), 100.0)
     scaled = msgspec.structs.replace(app(), instances=3, version=V2)
     assert backoff.until(scaled) == 101.0
     assert backoff.until(app(V2)) == 0
@@ -145,7 +145,7 @@ def test_an_unreachable_instance_is_replaced_and_then_given_up() -> None:
 def test_it_is_replaced_in_the_same_region(constraints: list[list[str]], region: str) -> None:
     other = {"home": "far", "far": "home"}[region]
     world = World()
-    world.marathon.connected("home")
+    world.marathon.on_connected("home")
     strategy = {"inactiveAfterSeconds": 60, "expungeAfterSeconds": 1000}
     world.put({**SLEEP, "constraints": constraints, "unreachableStrategy": strategy})
     [task] = world.offer("a1", domain=(region, "z1"))
@@ -286,10 +286,10 @@ def test_tasks_are_reconciled_periodically_and_after_reconnecting() -> None:
     tasks = [(i.task.id, "agent-a1") for i in world.running("/sleep") if i.task]
     assert world.effects.reconciled == [tasks, None]
 
-    world.marathon.disconnected()
+    world.marathon.on_disconnected()
     world.clock.advance(600)
     assert len(world.effects.reconciled) == 2
-    world.marathon.connected()
+    world.marathon.on_connected()
     assert world.effects.reconciled[2:] == [tasks, None]
 
 

@@ -14,7 +14,7 @@ import pytest
 
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.flags.marathon import MarathonFlags
-from mesosctl.runtime.marathon.options import Options, options
+from mesosctl.runtime.marathon.options import Options, make_core_options
 from mesosctl.runtime.master.allocator import Allocator, AllocatorOptions
 from mesosctl.runtime.protocol.basics import DurationInfo, TimeInfo, Unavailability
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
@@ -85,10 +85,10 @@ class Cluster(FakeEffects):
             self.offers_sent += 1
             made = offer(allocation.agent_id.removeprefix("agent-"), f"o{len(self._offered)}")
             self._offered[made.id.value] = allocation.resources
-            resources = allocation.resources.unallocated().messages(Form.SIMPLE)
+            resources = allocation.resources.to_unallocated().to_messages(Form.SIMPLE)
             offers.append(msgspec.structs.replace(made, resources=resources, unavailability=self.unavailability))
         if offers:
-            self.world.marathon.offers(offers)
+            self.world.marathon.handle_offers(offers)
 
     def _give_back(self, used: Offer, tasks: list[TaskInfo], refuse_seconds: float) -> None:
         rest = self._offered[used.id.value]
@@ -101,17 +101,17 @@ class Cluster(FakeEffects):
         if task.command and task.command.value == "false":
             self.world.clock.after(0.05, lambda: self._end(task.task_id.value, TaskState.TASK_FAILED))
         else:
-            self.world.marathon.status(TaskStatus(task_id=task.task_id, state=TaskState.TASK_RUNNING))
+            self.world.marathon.handle_status(TaskStatus(task_id=task.task_id, state=TaskState.TASK_RUNNING))
 
     def _end(self, task_id: str, state: TaskState) -> None:
         task = self._tasks.pop(task_id)
         self._allocator.recover_resources("marathon", task.agent_id.value, _resources(task))
-        self.world.marathon.status(TaskStatus(task_id=task.task_id, state=state))
+        self.world.marathon.handle_status(TaskStatus(task_id=task.task_id, state=state))
         self._soon(lambda: self._allocate([task.agent_id.value]))
 
 
 def _resources(task: TaskInfo) -> Resources:
-    return Resources.of(task.resources).allocated_to("*")
+    return Resources.from_messages(task.resources).allocated_to("*")
 
 
 @pytest.fixture(params=[(), (TOO_BIG,)], ids=["idle", "while an app fits nowhere"])
@@ -146,7 +146,7 @@ def test_steps_of_a_rolling_upgrade_do_not_wait(cluster: Cluster) -> None:
     one_at_a_time = {"minimumHealthCapacity": 1, "maximumOverCapacity": 0}
     cluster.put({**APP, "id": "a", "instances": 10, "upgradeStrategy": one_at_a_time})
     cluster.put({"id": "a", "cmd": "y"})
-    assert not cluster.world.marathon.deploying("/a")
+    assert not cluster.world.marathon.list_deployment_ids("/a")
     assert len(cluster.tasks()) == 20
     assert cluster.revives <= 12
 
@@ -215,7 +215,7 @@ def test_lost_revive_does_not_block_later_ones() -> None:
 
 def test_explicit_interval_is_honoured() -> None:
     flags, _ = load(MarathonFlags, ["--master", "localhost:5050", "--min_revive_offers_interval", "8000"], {})
-    cluster = Cluster(options(flags))
+    cluster = Cluster(make_core_options(flags))
     cluster.put({**APP, "id": "a"})
     cluster.put({**APP, "id": "b"})
     cluster.world.clock.advance(7.5)

@@ -49,7 +49,7 @@ class Upgrades(Cluster):
         probes, self.world.effects.probes = self.world.effects.probes, []
         for probe in probes:
             answers = probe.task_id in self.tasks and self.tasks[probe.task_id][1] not in self.away
-            self.world.marathon.probed(probe, ProbeResult(answers, 200 if answers else None))
+            self.world.marathon.handle_probe_result(probe, ProbeResult(answers, 200 if answers else None))
 
     def wait(self) -> None:
         self.world.clock.advance(self.random.choice((1, 3)))
@@ -67,7 +67,7 @@ class Upgrades(Cluster):
         state, host = self.tasks.get(task_id, (None, ""))
         counts = state is RUNNING and host not in self.away and task_id not in self.killing
         self.killing.add(task_id)
-        instance = self.world.marathon.instance_of(task_id)
+        instance = self.world.marathon.find_instance(task_id)
         if counts and instance and self.world.marathon.healthy(instance) is not False:
             assert self.serving() >= self.least, f"{task_id} was killed: {self.serving()} of {self.least} are left"
 

@@ -25,7 +25,7 @@ def settle(world: World, zones: dict[str, str]) -> None:
         for task_id, _, _ in killed:
             world.status(task_id, TaskState.TASK_KILLED)
         before = len(world.effects.tasks())
-        world.marathon.offers([offer(host, host, attributes={"zone": zone}) for host, zone in zones.items()])
+        world.marathon.handle_offers([offer(host, host, attributes={"zone": zone}) for host, zone in zones.items()])
         world.clock.advance(6)
         for task in world.effects.tasks()[before:]:
             world.status(task.task_id.value)
@@ -59,7 +59,7 @@ OTHER = APP | {"id": "/other", "instances": 1}
 
 def placed_on(world: World, *agents: str) -> Counter[str]:
     """Where the app's instances are after the offers of these agents, which come together."""
-    world.marathon.offers([offer(host, host) for host in agents])
+    world.marathon.handle_offers([offer(host, host) for host in agents])
     world.clock.advance(0)
     return Counter(instance.agent.host for instance in world.marathon.instances("/web") if instance.agent)
 
@@ -131,7 +131,7 @@ def test_an_instance_that_is_being_removed_does_not_count() -> None:
     world.put(APP | {"constraints": [["hostname", "GROUP_BY", "2"]]})
     world.settle(("a1", "a2"))
     world.put({"id": "/web", "instances": 1})
-    (leaving,) = (world.marathon.instance_of(task_id) for task_id, _, _ in world.effects.kills)
+    (leaving,) = (world.marathon.find_instance(task_id) for task_id, _, _ in world.effects.kills)
     assert leaving is not None
     assert leaving.agent is not None
 

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, RemainingOffer
-from mesosctl.runtime.marathon.core.task_info import task_info
+from mesosctl.runtime.marathon.core.task_info import make_task_info
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.codec import MediaType, encode
 from mesosctl.runtime.protocol.tasks import TaskInfo
@@ -21,9 +21,9 @@ BRIDGE = {"networks": [{"mode": "container/bridge"}]}
 
 def info(raw: dict[str, Any], options: Options | None = None, **of: Any) -> TaskInfo:
     app = msgspec.structs.replace(parse_app({"id": "/shop/db", **raw}), version="2026-01-01T00:00:00.000Z")
-    found = Matcher(options or Options(), Random(1)).match(app, RemainingOffer.of(offer("host-1", **of)), (), 0)
+    found = Matcher(options or Options(), Random(1)).match(app, RemainingOffer.from_offer(offer("host-1", **of)), (), 0)
     assert isinstance(found, Match), found
-    return task_info(app, "t", found, options or Options())
+    return make_task_info(app, "t", found, options or Options())
 
 
 def variables(task: TaskInfo) -> dict[str, str | None]:

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from mesosctl.runtime.flags.base import FlagError, load, usage
+from mesosctl.runtime.flags.base import FlagError, format_usage, load
 from mesosctl.runtime.flags.marathon import MarathonFlags
-from mesosctl.runtime.marathon.options import framework_info, options
+from mesosctl.runtime.marathon.options import make_core_options, make_framework_info
 from mesosctl.settings.flag_values import marathon_flags
 
 MASTER = ["--master", "zk://zk1:2181/mesos"]
@@ -61,7 +61,7 @@ def test_invalid_flags_are_refused_with_a_reason(
 )
 def test_how_many_instances_an_offer_takes(arguments: list[str], most: int | None) -> None:
     flags, _ = load(MarathonFlags, [*MASTER, *arguments], {})
-    assert options(flags).max_instances_per_offer == most
+    assert make_core_options(flags).max_instances_per_offer == most
 
 
 OF_MARATHON_15 = """
@@ -99,7 +99,7 @@ def test_every_flag_of_marathon_15_is_known() -> None:
 
 
 def test_help_shows_switches_as_they_are_written() -> None:
-    text = usage(MarathonFlags, "marathon")
+    text = format_usage(MarathonFlags, "marathon")
     assert "--ha, --disable_ha " in text
     assert "no-" not in text
 
@@ -138,15 +138,15 @@ def test_every_flag_of_the_last_release_is_implemented_or_has_a_reason() -> None
     ],
 )
 def test_maintenance_windows_count_only_on_request(arguments: list[str], is_on: bool) -> None:
-    assert options(load(MarathonFlags, [*MASTER, *arguments], {})[0]).maintenance is is_on
+    assert make_core_options(load(MarathonFlags, [*MASTER, *arguments], {})[0]).maintenance is is_on
 
 
 @pytest.mark.parametrize(("behavior", "roles"), [("any", ()), ("unreserved", ("*",)), ("reserved", ("web",))])
 def test_the_default_roles_follow_their_behavior(behavior: str, roles: tuple[str, ...]) -> None:
     arguments = [*MASTER, "--mesos_role", "web", "--accepted_resource_roles_default_behavior", behavior]
-    assert options(load(MarathonFlags, arguments, {})[0]).default_accepted_roles == roles
+    assert make_core_options(load(MarathonFlags, arguments, {})[0]).default_accepted_roles == roles
 
 
 def test_marathon_asks_for_the_agents_of_all_regions() -> None:
-    info = framework_info(load(MarathonFlags, MASTER, {})[0], "host:8080", None)
+    info = make_framework_info(load(MarathonFlags, MASTER, {})[0], "host:8080", None)
     assert "REGION_AWARE" in {capability.type.name for capability in info.capabilities}

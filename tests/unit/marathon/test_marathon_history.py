@@ -19,11 +19,11 @@ from tests.unit.marathon_core import World
 
 
 def changes(world: World) -> list[str]:
-    return [event.message for event in world.marathon.history.of("/a").changes]
+    return [event.message for event in world.marathon.history.get_history("/a").changes]
 
 
 def incidents(world: World) -> list[tuple[str, str, int]]:
-    return [(event.kind, event.message, event.count) for event in world.marathon.history.of("/a").incidents]
+    return [(event.kind, event.message, event.count) for event in world.marathon.history.get_history("/a").incidents]
 
 
 def stored(world: World) -> dict[str, bytes]:
@@ -50,7 +50,7 @@ def test_changes_name_fields_but_only_the_values_of_numbers_and_images() -> None
         "deployment overridden by a newer one",
         "scaled from 1 to 2",
     ]
-    assert b"hunter" not in msgspec.json.encode(world.marathon.history.of("/a"))
+    assert b"hunter" not in msgspec.json.encode(world.marathon.history.get_history("/a"))
 
 
 def test_restarts_rollbacks_and_kills_say_who_asked() -> None:
@@ -61,7 +61,7 @@ def test_restarts_rollbacks_and_kills_say_who_asked() -> None:
     restart = world.marathon.update_root(lambda root: root, restart=["/a"], by="ann")
     world.marathon.cancel(restart.id, force=True, by="bob")
     world.marathon.cancel(world.put({"id": "a", "cmd": "y"}).id, by="eve")
-    kept = world.marathon.history.of("/a")
+    kept = world.marathon.history.get_history("/a")
     assert [(event.kind, event.by) for event in (*kept.incidents, *kept.changes) if event.by] == [
         *(("killed", "kim"), ("restarted", "ann"), ("cancelled", "bob"), ("cancelled", "eve"), ("rolled-back", "eve"))
     ]
@@ -120,7 +120,7 @@ def test_a_crash_loop_of_many_instances_is_one_event_and_few_small_writes() -> N
     assert incidents(world) == [("crashed", "instance crashed on a1, exit status 3", crashes)]
     writes = [each.history for each in world.effects.changes if isinstance(each, HistoryChanged)]
     assert len(writes) == 3
-    assert len(records.write(writes[-1])) < 4096
+    assert len(records.encode_value(writes[-1])) < 4096
 
 
 def test_incidents_do_not_push_out_changes_and_both_are_bounded() -> None:
@@ -138,7 +138,7 @@ def test_a_new_leader_has_the_history_and_continues_the_crash_count() -> None:
     world = crash_loop(3)
     world.clock.advance(history.WRITE_SECONDS)
     successor = next_leader(world)
-    assert successor.marathon.history.of("/a").changes == world.marathon.history.of("/a").changes
+    assert successor.marathon.history.get_history("/a").changes == world.marathon.history.get_history("/a").changes
     assert told(successor) == ("failing", "crash", "crashed 3 times in 55 s, exit status 3")
     crash(successor, launch(successor))
     assert told(successor)[2].startswith("crashed 4 times")
@@ -162,7 +162,7 @@ def test_only_the_histories_of_the_last_removed_apps_are_kept() -> None:
         world.delete(f"/a{number}")
     assert f"{records.HISTORY}/a0" not in stored(world)
     successor = next_leader(world)
-    assert successor.marathon.history.of("/a1").changes[-1].kind == "removed"
+    assert successor.marathon.history.get_history("/a1").changes[-1].kind == "removed"
     successor.put(APP | {"instances": 0})
     successor.delete("/a")
     assert {"/a1", "/a2", "/a"} & set(successor.marathon.history.ids()) == {"/a2", "/a"}

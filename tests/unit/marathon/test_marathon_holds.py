@@ -25,7 +25,7 @@ def only(site: Site) -> Instance:
 
 
 def view(site: Site) -> Resident:
-    return site.marathon.residents.view(only(site))
+    return site.marathon.residents.describe(only(site))
 
 
 def settle(site: Site) -> None:
@@ -57,12 +57,12 @@ def test_a_held_instance_stops_is_not_replaced_and_returns_to_its_volume() -> No
     site.marathon.residents.hold(before, EXPORT)
     settle(site)
     assert only(site).task is None
-    diagnosis = site.marathon.diagnosis(before.app)
+    diagnosis = site.marathon.diagnose(before.app)
     assert (diagnosis.cause, diagnosis.message) == ("held", "it is held stopped for volume export")
     site.marathon.residents.release(only(site))
     settle(site)
     assert running(site).reservation == before.reservation
-    incidents = site.marathon.history.of("/db").incidents
+    incidents = site.marathon.history.get_history("/db").incidents
     assert [event.message for event in incidents] == ["instance on a1 stopped for volume export"]
 
 
@@ -82,7 +82,7 @@ def test_a_held_instance_can_take_a_host_name_that_no_other_has() -> None:
     residents.rename(residents.get(first.id), "db-7")
     residents.release(residents.get(first.id))
     settle(site)
-    assert site.effects.tasks()[-1].container.hostname == residents.view(residents.get(first.id)).hostname == "db-7"
+    assert site.effects.tasks()[-1].container.hostname == residents.describe(residents.get(first.id)).hostname == "db-7"
 
 
 def test_a_hold_ends_unless_it_is_renewed_and_then_cannot_be_renewed() -> None:
@@ -228,10 +228,10 @@ def test_a_release_waits_for_a_copy_however_long_that_takes() -> None:
     site.put({"id": "/db", "cmd": "run better"})
     site.clock.advance(500)
     app = site.marathon.apps["/db"]
-    assert release_failure(site.marathon.diagnosis(app).symptoms) is None
+    assert release_failure(site.marathon.diagnose(app).symptoms) is None
     site.marathon.residents.release(only(site))
     site.clock.advance(6)
-    assert release_failure(site.marathon.diagnosis(app).symptoms) is None
+    assert release_failure(site.marathon.diagnose(app).symptoms) is None
     settle(site)
     assert running(site).app.cmd == "run better"
 
@@ -322,7 +322,7 @@ def test_after_a_hold_an_instance_has_to_pass_its_readiness_checks_again() -> No
     assert (view(site).ready, view(site).awaits_readiness) == (True, True)
 
     site.clock.advance(0)
-    site.marathon.probed(site.effects.probes[-1], ProbeResult(connected=True, status=200))
+    site.marathon.handle_probe_result(site.effects.probes[-1], ProbeResult(connected=True, status=200))
     assert not view(site).awaits_readiness
 
 

@@ -109,7 +109,7 @@ def test_many_apps_are_validated_outside_the_event_loop(monkeypatch: pytest.Monk
 
 def test_a_quick_change_is_admitted_in_one_turn_and_with_few_calls(monkeypatch: pytest.MonkeyPatch) -> None:
     """These two decide how many apps Marathon accepts in a second."""
-    prepare, counts, turns = TreeAdmission._prepared_from, [], []
+    prepare, counts, turns = TreeAdmission._prepare_change_from, [], []
     monkeypatch.setattr("mesosctl.runtime.marathon.api.admission.TURN_SECONDS", 60.0)  # however slow this machine is
 
     def app(name: object) -> dict[str, Any]:
@@ -124,7 +124,7 @@ def test_a_quick_change_is_admitted_in_one_turn_and_with_few_calls(monkeypatch: 
             counts.append(calls(lambda: prepare(*arguments)))
             return prepared
 
-        monkeypatch.setattr(TreeAdmission, "_prepared_from", counted)
+        monkeypatch.setattr(TreeAdmission, "_prepare_change_from", counted)
         await api("POST", "/v2/apps", app("first"))
         await api("PUT", "/v2/apps", [app(number) for number in range(99)])
         await api("POST", "/v2/apps", app("last"))
@@ -148,7 +148,7 @@ def test_a_reader_of_events_that_stalls_is_disconnected(monkeypatch: pytest.Monk
         writer.transport.pause_reading()  # type: ignore[attr-defined]
         leaving = asyncio.create_task(gone.next())
         for _ in range(1000):
-            bus.say("noise", noise="x" * 2**18)
+            bus.publish_now("noise", noise="x" * 2**18)
             await asyncio.sleep(0)
             if leaving.done():
                 break

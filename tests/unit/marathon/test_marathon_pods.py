@@ -400,7 +400,7 @@ def test_with_persistent_volumes_everything_is_reserved() -> None:
     site.put_pod(raw)
     (task,) = site.offer()
     (group,) = site.groups()
-    assert not Resources.of((*group.executor.resources, *task.resources)).unreserved()
+    assert not Resources.from_messages((*group.executor.resources, *task.resources)).select_unreserved()
     (volume,) = [each.disk.volume for each in group.executor.resources if each.disk and each.disk.volume]
     assert volume.container_path == "kept"
     pod = find_pod(site.marathon.root, "/shop")

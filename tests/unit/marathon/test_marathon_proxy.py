@@ -12,7 +12,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestClient, TestServer, unused_port
 
-from mesosctl.runtime.marathon.api.errors import json_errors
+from mesosctl.runtime.marathon.api.errors import convert_errors_to_json
 from mesosctl.runtime.marathon.api.proxy import Proxy
 from tests.unit.marathon.follower import OWN, Follower
 
@@ -43,7 +43,7 @@ def run(test: Callable[[Ask, str], Awaitable[None]], *, lead: bool = True, patie
             leader = await stack.enter_async_context(TestServer(app))
             address = f"127.0.0.1:{leader.port if lead else unused_port()}"
             proxy = await stack.enter_async_context(Proxy(Follower(address), "http", patience, patience, None))
-            follower = web.Application(middlewares=[json_errors, proxy.middleware()])
+            follower = web.Application(middlewares=[convert_errors_to_json, proxy.middleware()])
             server = await stack.enter_async_context(TestServer(follower))
             session = await stack.enter_async_context(aiohttp.ClientSession())
 
@@ -159,7 +159,7 @@ def test_a_leader_that_hangs_until_another_one_leads(method: str, expected: int)
                 addresses.append(f"127.0.0.1:{leader.port}")
             follower = Follower(addresses[0])
             proxy = await stack.enter_async_context(Proxy(follower, "http", 60.0, 60.0, None))
-            app = web.Application(middlewares=[json_errors, proxy.middleware()])
+            app = web.Application(middlewares=[convert_errors_to_json, proxy.middleware()])
             client = await stack.enter_async_context(TestClient(TestServer(app)))
             answer = asyncio.create_task(client.request(method, "/v2/apps"))
             await asked.wait()
@@ -174,14 +174,14 @@ def test_a_leader_that_hangs_until_another_one_leads(method: str, expected: int)
 
 def test_a_change_that_a_dead_leader_never_saw_goes_to_its_successor(monkeypatch: pytest.MonkeyPatch) -> None:
     async def test(ask: Ask, successor: str) -> None:
-        dead, send_on = f"127.0.0.1:{unused_port()}", Proxy._send_on
+        dead, send_on = f"127.0.0.1:{unused_port()}", Proxy._forward_request
         tried: list[str] = []
 
         async def note(proxy: Proxy, request: web.Request, leader: str) -> web.StreamResponse:
             tried.append(leader)
             return await send_on(proxy, request, leader)
 
-        monkeypatch.setattr(Proxy, "_send_on", note)
+        monkeypatch.setattr(Proxy, "_forward_request", note)
         monkeypatch.setattr(Follower, "leader", property(lambda _: successor if tried else dead))
         status, _, body = await ask("POST", "/v2/apps", b"{}")
         assert (status, body, tried) == (200, b"POST /v2/apps application/json {}", [dead, successor])

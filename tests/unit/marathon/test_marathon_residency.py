@@ -44,8 +44,8 @@ def test_the_first_task_comes_with_its_reservation_and_volume() -> None:
     assert volume.disk.volume.container_path == "data"
     assert volume in task.resources
     assert volume_of(task).startswith("db#data#")
-    total = Resources.of(task.resources)
-    assert not total.unreserved()
+    total = Resources.from_messages(task.resources)
+    assert not total.select_unreserved()
 
 
 @pytest.mark.parametrize("state", [TaskState.TASK_FAILED, TaskState.TASK_FINISHED, TaskState.TASK_LOST])
@@ -186,7 +186,7 @@ def test_an_agent_that_is_gone_took_the_volume_along() -> None:
     assert first.agent
     del site.reserved[first.agent.host]
     site.status(first.task_id, TaskState.TASK_GONE_BY_OPERATOR)
-    assert site.marathon.instance_of(first.id) is None
+    assert site.marathon.find_instance(first.id) is None
     site.settle(("a2",))
     assert running(site).id != first.id
 
@@ -214,7 +214,7 @@ def test_an_unreachable_one_starts_again_when_a_new_agent_offers_its_volume() ->
     assert site.offer("elsewhere") == []
     plain = offer("returned")
     reserved = site.reserved[first.agent.host][first.reservation.id]
-    site.marathon.offers([msgspec.structs.replace(plain, resources=(*plain.resources, *reserved))])
+    site.marathon.handle_offers([msgspec.structs.replace(plain, resources=(*plain.resources, *reserved))])
     before, after = site.effects.tasks()
     assert (volume_of(after), after.agent_id) == (volume_of(before), plain.agent_id)
 
@@ -262,11 +262,11 @@ def test_what_nobody_knows_is_given_back_and_what_is_of_others_is_left() -> None
     forgetful.offer("a1")
     assert sum(map(len, site.reserved.values())) == 0
     stranger = deployed()
-    stranger.marathon.connected(None, "another")
+    stranger.marathon.on_connected(None, "another")
     instance = running(stranger)
     assert instance.agent
     before = len(stranger.effects.accepted)
-    stranger.marathon.offers(
+    stranger.marathon.handle_offers(
         [
             msgspec.structs.replace(
                 offer(instance.agent.host),
@@ -317,9 +317,9 @@ def test_disks_of_their_own(kind: str, sizes: dict[str, int], wanted: float | No
             if kind == "path"
             else source(source.Type.MOUNT, mount=source.Mount(root))
         )
-        (disk,) = Resources.parse("disk:500").messages()
+        (disk,) = Resources.parse("disk:500").to_messages()
         disks.append(msgspec.structs.replace(disk, role="*", disk=Resource.DiskInfo(source=where)))
-    site.marathon.offers([msgspec.structs.replace(plain, resources=(*plain.resources, *disks))])
+    site.marathon.handle_offers([msgspec.structs.replace(plain, resources=(*plain.resources, *disks))])
     tasks = site.effects.tasks()
     if wanted is None:
         assert tasks == []
@@ -337,7 +337,7 @@ def test_scarce_agents_are_for_those_that_need_them_and_for_those_that_have_data
     site = Site(options)
     site.put(database())
     with_gpus = "cpus:8;mem:8192;disk:10000;gpus:2;ports:[31000-31099]"
-    site.marathon.offers([offer("a1", resources=with_gpus)])
+    site.marathon.handle_offers([offer("a1", resources=with_gpus)])
     assert site.effects.tasks() == []
     (waiting,) = site.marathon.queue()
     assert waiting.last_unused_offers[0].reasons == ("DeclinedScarceResources",)
@@ -347,7 +347,7 @@ def test_scarce_agents_are_for_those_that_need_them_and_for_those_that_have_data
     site.clock.advance(100)
     before = len(site.effects.tasks())
     resources = (*offer("a1", resources=with_gpus).resources, *kept)
-    site.marathon.offers([msgspec.structs.replace(offer("a1"), resources=resources)])
+    site.marathon.handle_offers([msgspec.structs.replace(offer("a1"), resources=resources)])
     assert len(site.effects.tasks()) == before + 1
 
 
@@ -401,9 +401,9 @@ def test_what_is_unneeded_may_come_back_in_parts() -> None:
     volumes = tuple(each for each in whole if each.disk and each.disk.persistence)
     rest = tuple(each for each in whole if each not in volumes)
     suppressed = site.effects.suppressed
-    site.marathon.offers([msgspec.structs.replace(offer(host), resources=rest)])
+    site.marathon.handle_offers([msgspec.structs.replace(offer(host), resources=rest)])
     assert site.effects.suppressed == suppressed
-    site.marathon.offers([msgspec.structs.replace(offer(host), resources=volumes)])
+    site.marathon.handle_offers([msgspec.structs.replace(offer(host), resources=volumes)])
     assert site.effects.suppressed == suppressed + 1
     given = [each.unreserve.resources for each in site.effects.accepted if each.unreserve]
     assert len(given) == 2

@@ -15,7 +15,7 @@ import pytest
 from aiohttp import web
 
 from mesosctl.runtime.marathon.api import paths, rights, unprivileged
-from mesosctl.runtime.marathon.api.server import application
+from mesosctl.runtime.marathon.api.server import create_application
 from mesosctl.shared.marathon_model import App, parse_app, parse_pod
 from tests.unit.marathon.logins import CONFINED, KINDS, SECRET, VOLUME, Run, app, ask, docker, flags, header, pod, run
 from tests.unit.marathon_api import Api, serving
@@ -26,17 +26,21 @@ __all__ = ["flags", "run"]  # fixtures
 def route_names(router: web.UrlDispatcher) -> Iterator[str]:
     """The names of all routes, some of them repeatedly. Paths with ids are not in aiohttp's table, but behind it."""
     for route in router.routes():
-        if below := paths._below(route):
-            yield from (below._name(method, pattern) for pattern, handlers in below._patterns for method in handlers)
+        if below := paths._find_dispatcher(route):
+            yield from (
+                below._format_route_name(method, pattern)
+                for pattern, handlers in below._patterns
+                for method in handlers
+            )
         elif route.resource:
-            yield f"{paths._method(route.method)} {route.resource.canonical}"
+            yield f"{paths._normalize_method(route.method)} {route.resource.canonical}"
 
 
 def routes(api: Api) -> Iterator[tuple[str, str, str]]:
     """Name, method and a path of each route, for the other team's app or pod."""
     proxy = type("Proxy", (), {"middleware": lambda _: rights.authorize})
     version = api.context.marathon.root.version
-    for name in dict.fromkeys(route_names(application(api.context, proxy()).router)):
+    for name in dict.fromkeys(route_names(create_application(api.context, proxy()).router)):
         method, template = name.split()
         id = "bank/pod" if "/pods" in template else "bank/web"
         at = api.context.marathon.apps["/bank/web"].version if "/apps/" in template else version
@@ -152,7 +156,7 @@ def test_deploy_changes_nothing_outside_its_groups(run: Run) -> None:
             assert (await ask(api, "deploy", method, path, body)).status == 403, (method, path)
         assert marathon.root is root
         assert not api.effects.kills
-        assert marathon.deploying("/bank/new") == (running,)
+        assert marathon.list_deployment_ids("/bank/new") == (running,)
 
     run(test)
 
@@ -227,20 +231,22 @@ def test_deploy_may_scale_a_privileged_app_but_neither_edit_it_nor_bring_it_back
 )
 def test_a_refusal_names_the_privileged_field(definition: dict[str, Any], field: str | None) -> None:
     spec = parse_pod(definition) if "containers" in definition else parse_app(definition)
-    assert [each.path for each in unprivileged.privileges(spec, "tasks")] == ([field] if field else [])
+    assert [each.path for each in unprivileged.find_privileged_fields(spec, "tasks")] == ([field] if field else [])
 
 
 @pytest.mark.parametrize("task_user", [None, "root"])
 def test_a_command_must_name_nobody_where_root_is_the_default(task_user: str | None) -> None:
-    assert [each.path for each in unprivileged.privileges(parse_app(app("/a")), task_user)] == ["/user"]
-    assert not unprivileged.privileges(parse_app(app("/a", user="nobody")), task_user)
+    assert [each.path for each in unprivileged.find_privileged_fields(parse_app(app("/a")), task_user)] == ["/user"]
+    assert not unprivileged.find_privileged_fields(parse_app(app("/a", user="nobody")), task_user)
 
 
 def test_a_new_field_is_closed(monkeypatch: pytest.MonkeyPatch) -> None:
     grown: Any = msgspec.defstruct("Grown", [("hostPid", bool, False)], bases=(App,), frozen=True)
-    monkeypatch.setitem(unprivileged._OPEN, grown, unprivileged._OPEN[App])
-    assert not unprivileged.privileges(grown("/a"), "tasks")
-    assert [each.path for each in unprivileged.privileges(grown("/a", hostPid=True), "tasks")] == ["/hostPid"]
+    monkeypatch.setitem(unprivileged._ALLOWED_FIELDS, grown, unprivileged._ALLOWED_FIELDS[App])
+    assert not unprivileged.find_privileged_fields(grown("/a"), "tasks")
+    assert [each.path for each in unprivileged.find_privileged_fields(grown("/a", hostPid=True), "tasks")] == [
+        "/hostPid"
+    ]
 
 
 def test_a_forwarded_request_is_logged_once_with_the_callers_own_address(

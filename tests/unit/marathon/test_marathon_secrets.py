@@ -89,13 +89,13 @@ def test_a_value_is_stored_encrypted_and_bound_to_its_name() -> None:
     assert Archive(values, 5).secrets == sealed
     assert b"horse" not in sealed[NAME].data
     sealed["blog/copy"] = sealed[NAME]
-    assert (store.problem(NAME), "is damaged" in store.problem("blog/copy")) == (None, True)
+    assert (store.explain_unreadable(NAME), "is damaged" in store.explain_unreadable("blog/copy")) == (None, True)
 
 
 def test_any_key_of_the_file_decrypts_and_another_key_is_named() -> None:
     _, sealed = store_with(b"value")
     assert SecretStore(sealed, lambda: [OTHER_KEY, KEY]).resolve(parse_app(APP))["pw"].value.data == b"value"
-    assert "a key that this Marathon lacks" in SecretStore(sealed, lambda: [OTHER_KEY]).problem(NAME)
+    assert "a key that this Marathon lacks" in SecretStore(sealed, lambda: [OTHER_KEY]).explain_unreadable(NAME)
 
 
 @pytest.mark.parametrize("content", [None, "", "short\n"])
@@ -120,7 +120,7 @@ def test_an_app_waits_for_its_secret_and_asks_for_offers_once_it_is_back() -> No
     world.put(APP)
     world.clock.advance(20)
     assert world.offer() == []
-    diagnosis = world.marathon.diagnosis(world.marathon.apps["/shop/web"])
+    diagnosis = world.marathon.diagnose(world.marathon.apps["/shop/web"])
     assert (diagnosis.status, diagnosis.cause, diagnosis.deploying.stuck) == ("waiting", "secret", True)
     world.clock.advance(20)
     revives = world.effects.revives

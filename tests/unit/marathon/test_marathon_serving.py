@@ -107,7 +107,7 @@ def test_a_port_that_the_container_declares_is_probed_without_labels(container_p
     container = {"type": "DOCKER", "docker": {"image": "a"}, "portMappings": [{"containerPort": container_port}]}
     cluster.put({"id": "/web", "container": container, "networks": [{"mode": "container/bridge"}]})
     owned = cluster.marathon.routes.apps["/web"]
-    assert cluster.marathon.routes.live(owned, owned.exposure.routes[0]).revision.probed is is_probed
+    assert cluster.marathon.routes.make_live_route(owned, owned.exposure.routes[0]).revision.probed is is_probed
 
 
 def test_an_app_that_answers_at_no_url_gets_no_tick_even_if_it_requires_none() -> None:
@@ -133,7 +133,7 @@ def test_one_unreachable_task_of_two_and_a_missing_certificate_are_warnings() ->
     cluster.deploy(SHOP, instances=2)
     cluster.report("h2", cluster.refusals()[0], uncertified=frozenset({"shop.example"}))
     assert set(cluster.states) == {"served"}
-    assert [warning.message for warning in cluster.marathon.serving.warnings(cluster.marathon.apps["/web"])] == [
+    assert [warning.message for warning in cluster.marathon.serving.find_warnings(cluster.marathon.apps["/web"])] == [
         "no certificate has the name shop.example",
         "the ingress on h2 cannot reach 1 of 2 tasks: connection refused",
     ]

@@ -27,7 +27,7 @@ from mesosctl.runtime.marathon.core.structs import (
     TaskAgent,
 )
 from mesosctl.runtime.marathon.store.archive import Archive
-from mesosctl.runtime.marathon.store.records import write
+from mesosctl.runtime.marathon.store.records import encode_value
 from mesosctl.runtime.protocol.basics import TaskID
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.shared.marathon_model import App, Group, put, remove
@@ -195,9 +195,9 @@ def test_stuck_deployments_keep_no_versions_of_other_apps(max_versions: int) -> 
 
 def test_the_framework_is_remembered() -> None:
     archive = Archive({}, 50)
-    assert archive.subscribed("f-1") == {"framework": write("f-1")}
-    assert Archive({"framework": write("f-1")}, 50).framework_id == "f-1"
-    assert archive.subscribed(None) == {"framework": None}
+    assert archive.set_framework_id("f-1") == {"framework": encode_value("f-1")}
+    assert Archive({"framework": encode_value("f-1")}, 50).framework_id == "f-1"
+    assert archive.set_framework_id(None) == {"framework": None}
 
 
 def test_a_large_change_is_compressed() -> None:
@@ -251,7 +251,7 @@ def test_answers_to_a_reconciliation_write_nothing() -> None:
         assert running.task
         assert running.task.status
         again = replace(running.task.status, uuid=None, reason=TaskStatus.Reason.REASON_RECONCILIATION, timestamp=1.0)
-        world.marathon.status(again)
+        world.marathon.handle_status(again)
     world.clock.advance(0)
     assert world.effects.changes == []
     world.status(running.task_id, TaskState.TASK_RUNNING, healthy=False)

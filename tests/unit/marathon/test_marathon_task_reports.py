@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from mesosctl.runtime.marathon.api.task_warnings import foreseen_warnings, task_warnings
+from mesosctl.runtime.marathon.api.task_warnings import list_task_warnings, predict_task_warnings
 from mesosctl.runtime.marathon.core.structs import Snapshot
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import DurationInfo, Label, Labels
@@ -67,7 +67,7 @@ def test_a_container_of_an_earlier_release_keeps_its_random_name() -> None:
 def test_an_uncovered_volume_of_the_image_gets_a_warning(path: str, count: int) -> None:
     world, task_id = running(broker(path))
     world.status(task_id)
-    for warnings in (task_warnings, foreseen_warnings):
+    for warnings in (list_task_warnings, predict_task_warnings):
         codes = [warning.code for warning in warnings(world.marathon, world.marathon.specs["/blog/mq"])]
         assert codes == ["uncovered-volume"] * count
 
@@ -77,18 +77,18 @@ def test_a_kill_after_the_grace_period_is_reported_until_the_next_change() -> No
     world.put({"id": "/web", "instances": 0})
     world.clock.advance(30)
     world.status(task_id, TaskState.TASK_KILLED, labels=Labels((Label(KILLED_AFTER, "30"),)))
-    (warning,) = task_warnings(world.marathon, world.marathon.specs["/web"])
+    (warning,) = list_task_warnings(world.marathon, world.marathon.specs["/web"])
     assert warning.message == "an instance on a1 did not stop within its grace period of 30 s, and was killed"
     world.clock.advance(1)
     world.put({"id": "/web", "instances": 1})
-    assert not list(task_warnings(world.marathon, world.marathon.specs["/web"]))
+    assert not list(list_task_warnings(world.marathon, world.marathon.specs["/web"]))
 
 
 def test_the_warning_about_a_killed_container_names_the_stop_signal() -> None:
     world, task_id = running(broker())
     world.clock.advance(3)
     world.status(task_id, TaskState.TASK_KILLED, labels=Labels((Label(KILLED_AFTER, "3"),)))
-    (warning,) = task_warnings(world.marathon, world.marathon.specs["/blog/mq"])
+    (warning,) = list_task_warnings(world.marathon, world.marathon.specs["/blog/mq"])
     assert "stop-signal" in warning.fix
 
 
@@ -104,20 +104,20 @@ def test_a_release_grants_the_longer_grace_period(old: int | None, new: int, gra
 
 def test_a_task_is_not_counted_while_the_new_master_says_nothing_about_it() -> None:
     world, task_id = running(WEB)
-    world.marathon.connected()
+    world.marathon.on_connected()
     world.clock.advance(5)
-    assert world.marathon.diagnoses()[0].status == "running"
+    assert world.marathon.diagnose_all()[0].status == "running"
     world.clock.advance(10)
-    (absent,) = world.marathon.diagnoses()
+    (absent,) = world.marathon.diagnose_all()
     assert (absent.status, absent.instances.running, absent.hosts) == ("waiting", 0, ("a1",))
     assert world.offer("a2") == [], "it may still be running"
     world.status(task_id)
-    assert world.marathon.diagnoses()[0].status == "running"
+    assert world.marathon.diagnose_all()[0].status == "running"
 
 
 def test_instances_follow_a_renamed_agent() -> None:
     world, _ = running(WEB)
-    world.marathon.agents.described("agent-a1", AgentInfo(hostname="renamed"))
+    world.marathon.agents.on_agent_described("agent-a1", AgentInfo(hostname="renamed"))
     world.clock.advance(1)
     assert [instance.agent.host for instance in world.running("/web") if instance.agent] == ["renamed"]
 
@@ -128,7 +128,7 @@ def test_checks_send_their_host_name_and_show_an_early_failure() -> None:
     world.clock.advance(5)
     assert label_value(world.effects.tasks()[0].labels, CHECK_HOST) == world.effects.probes[0].host_name == "shop.test"
     world.status(task_id, message="400 Bad Request", reason=TaskStatus.Reason.REASON_TASK_HEALTH_CHECK_STATUS_UPDATED)
-    (diagnosis,) = world.marathon.diagnoses()
+    (diagnosis,) = world.marathon.diagnose_all()
     assert diagnosis.deploying
     assert (diagnosis.status, diagnosis.deploying.health_error) == ("deploying", "400 Bad Request")
 

@@ -18,7 +18,7 @@ from cryptography.x509.oid import NameOID
 
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.flags.marathon import MarathonFlags
-from mesosctl.runtime.marathon.tls import client_context, own_tls, server_context
+from mesosctl.runtime.marathon.tls import client_context, load_marathon_tls, server_context
 from tests.authority import Authority
 
 Pair = tuple[ec.EllipticCurvePrivateKey, x509.Certificate]
@@ -103,7 +103,7 @@ def test_an_authority_that_is_in_no_keystore(tmp_path: Path) -> None:
     both = []
     for arguments in (with_keystore, []):
         flags, _ = load(MarathonFlags, ["--master", "localhost", "--disable_http", *arguments], {})
-        found = own_tls(flags, variables)
+        found = load_marathon_tls(flags, variables)
         assert found
         both.append(found)
     for server, client in ((both[0], both[1]), (both[1], both[0])):

@@ -36,9 +36,9 @@ class Site(World):
             probes, self.effects.probes = self.effects.probes, []
             for probe in probes:
                 self.port_probes += probe.purpose is Purpose.PORT
-                self.marathon.probed(probe, result)
+                self.marathon.handle_probe_result(probe, result)
             self.clock.advance(1)
-            diagnosis = self.marathon.diagnosis(self.marathon.apps["/web"])
+            diagnosis = self.marathon.diagnose(self.marathon.apps["/web"])
         return diagnosis
 
 
@@ -83,5 +83,5 @@ def test_the_history_says_why_a_deployment_was_cancelled():
     site = Site(healthChecks=[{"path": "/", "intervalSeconds": 5}])
     site.marathon.cancel(site.diagnosis_after(10, BROKEN).deploying.id)
     assert "deployment cancelled: no health check has passed on a1: HTTP status 500" in str(
-        site.marathon.history.of("/web")
+        site.marathon.history.get_history("/web")
     )

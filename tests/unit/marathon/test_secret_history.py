@@ -10,7 +10,7 @@ import pytest
 
 from mesosctl.definitions.secret_values import checked_name, read_value
 from mesosctl.errors import UsageError
-from mesosctl.runtime.marathon.core.secrets import SealedSecret, SecretLaunch, SecretStore, SecretUsers, users_of
+from mesosctl.runtime.marathon.core.secrets import SealedSecret, SecretLaunch, SecretStore, SecretUsers, classify_users
 from mesosctl.runtime.marathon.store import records
 from tests.unit.marathon_api import serving
 
@@ -29,8 +29,8 @@ class Timeline:
 
     def set(self, value: bytes) -> None:
         self.now += 1
-        stored = records.write(self.store.changed(NAME, value, self.launches, self.now, None))
-        self.sealed[NAME] = records.read(stored, SealedSecret)
+        stored = records.encode_value(self.store.make_updated_secret(NAME, value, self.launches, self.now, None))
+        self.sealed[NAME] = records.decode_value(stored, SealedSecret)
 
     def launch(self, id: str) -> None:
         self.now += 1
@@ -42,14 +42,14 @@ class Timeline:
 
     @property
     def users(self) -> SecretUsers:
-        return users_of(self.sealed[NAME], self.launches)
+        return classify_users(self.sealed[NAME], self.launches)
 
 
 def test_setting_the_same_value_again_outdates_nothing() -> None:
     secret = Timeline(b"good")
     secret.launch("/web")
     secret.set(b"good")
-    assert (secret.users.outdated, secret.store.previous_value(NAME)) == (set(), None)
+    assert (secret.users.outdated, secret.store.read_previous_value(NAME)) == (set(), None)
 
 
 def test_a_value_that_no_app_has_moved_to_does_not_displace_the_one_that_works() -> None:
@@ -58,7 +58,7 @@ def test_a_value_that_no_app_has_moved_to_does_not_displace_the_one_that_works()
     secret.set(b"typo")
     secret.launch("/web")
     secret.set(b"another typo")
-    assert (secret.users.on_previous, secret.store.previous_value(NAME)) == ({"/web"}, b"good")
+    assert (secret.users.on_previous, secret.store.read_previous_value(NAME)) == ({"/web"}, b"good")
 
 
 def test_an_app_that_is_never_restarted_does_not_hold_back_the_previous_value() -> None:
@@ -68,7 +68,7 @@ def test_an_app_that_is_never_restarted_does_not_hold_back_the_previous_value() 
     secret.launch("/web")
     secret.set(b"third")
     assert secret.users == SecretUsers(outdated={"/forgotten", "/web"}, on_previous={"/web"}, up_to_date=set())
-    assert secret.store.previous_value(NAME) == b"second"
+    assert secret.store.read_previous_value(NAME) == b"second"
 
 
 def test_after_a_return_to_the_previous_value_only_tasks_with_the_bad_one_are_outdated() -> None:
@@ -79,7 +79,7 @@ def test_after_a_return_to_the_previous_value_only_tasks_with_the_bad_one_are_ou
     secret.set(b"good")
     secret.launch("/new")
     assert secret.users == SecretUsers(outdated={"/broken"}, on_previous={"/broken"}, up_to_date={"/survivor", "/new"})
-    assert secret.store.previous_value(NAME) == b"bad"
+    assert secret.store.read_previous_value(NAME) == b"bad"
 
 
 def test_a_record_does_not_grow_with_the_number_of_changes() -> None:
@@ -96,7 +96,7 @@ def test_the_previous_value_is_encrypted_and_hidden_from_the_last_release() -> N
     secret.set(b"battery staple")
     assert b"horse" not in secret.sealed[NAME].previous.data
     released = msgspec.defstruct("Released", [("key", str), ("data", bytes), ("changed", float), ("by", str | None)])
-    assert records.read(records.write(secret.sealed[NAME]), released).data == secret.sealed[NAME].data
+    assert records.decode_value(records.encode_value(secret.sealed[NAME]), released).data == secret.sealed[NAME].data
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])

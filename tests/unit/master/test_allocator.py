@@ -81,8 +81,8 @@ def test_roles_compete_level_by_level() -> None:
         small.agent(str(agent), ALL)
     got = list(small.who().values())
     assert {name: got.count(name) for name in ("ab", "ac", "d")} == {"ab": 2, "ac": 2, "d": 4}
-    assert small.allocator.allocated("a").scalar("cpus") == 16
-    assert small.allocator.allocated("a/b").scalar("cpus") == 8
+    assert small.allocator.sum_allocated("a").scalar("cpus") == 16
+    assert small.allocator.sum_allocated("a/b").scalar("cpus") == 8
 
 
 def test_a_role_competes_with_the_roles_below_it() -> None:
@@ -337,8 +337,8 @@ def test_a_cycle_over_some_agents() -> None:
 
 def test_volumes_can_be_shared() -> None:
     disk = Resource.DiskInfo(persistence=Resource.DiskInfo.Persistence("v"))
-    (space,) = Resources.parse("disk(r):10").messages()
-    volume = Resources.of([msgspec.structs.replace(space, disk=disk, shared=Resource.SharedInfo())])
+    (space,) = Resources.parse("disk(r):10").to_messages()
+    volume = Resources.from_messages([msgspec.structs.replace(space, disk=disk, shared=Resource.SharedInfo())])
     small = Small(AllocatorOptions(min_allocatable=()))
     small.allocator.add_agent("a", HOST, volume)
     small.framework("f", "r")
@@ -361,7 +361,7 @@ def test_a_framework_that_goes_leaves_all_behind() -> None:
     small.cycle()
     small.allocator.remove_framework("f")
     assert small.allocator.available("a") == Resources.parse(ALL)
-    assert not small.allocator.allocated("r")
+    assert not small.allocator.sum_allocated("r")
     small.allocator.recover_resources("f", "a", Resources.parse(ALL).allocated_to("r"))
     small.framework("g", "r")
     assert small.who() == {"a": "g"}
@@ -376,7 +376,7 @@ def test_an_agent_that_goes_and_comes_with_its_tasks() -> None:
     small.allocator.remove_agent("a")
     assert small.cycle() == []
     small.allocator.add_agent("a", HOST, Resources.parse(ALL), {"f": task, "unknown": task})
-    assert small.allocator.allocated("r").scalar("cpus") == 2
+    assert small.allocator.sum_allocated("r").scalar("cpus") == 2
     assert small.cycle()[0][3] == "cpus:2; mem:2048"
     small.allocator.recover_resources("unknown", "a", task)
     small.allocator.remove_framework("f")
@@ -436,7 +436,7 @@ def test_a_reservation_out_of_an_offer_stays_with_the_agent() -> None:
     small.allocator.suppress("f")
     assert small.cycle()[0][3] == "cpus:3; mem:3072"
     small.allocator.revive("f")
-    assert small.allocator.available("a").reserved("r").scalar("cpus") == 1
+    assert small.allocator.available("a").select_reserved("r").scalar("cpus") == 1
     with pytest.raises(ResourcesError):
         small.allocator.update_allocation("f", "a", [conversion])
 
@@ -449,7 +449,7 @@ def test_an_operator_reserves_what_is_free() -> None:
     assert small.cycle()[0][3] == "mem:96"
     with pytest.raises(ResourcesError):
         small.allocator.update_available("a", [reserve("mem:96", "x")])
-    assert small.allocator.consumed_quota("x").floats() == {"cpus": 4, "mem": 4000}
+    assert small.allocator.consumed_quota("x").to_floats() == {"cpus": 4, "mem": 4000}
 
 
 # Quota.
@@ -533,8 +533,8 @@ def test_a_limit_holds_over_agents_and_reservations() -> None:
     small.agent("2", ALL)
     small.framework("f", "r")
     small.cycle()
-    assert small.allocator.allocated("r").quantities().floats() == {"cpus": 6, "mem": 6144}
-    assert small.allocator.consumed_quota("r").floats() == {"cpus": 6, "mem": 6144}
+    assert small.allocator.sum_allocated("r").quantities().to_floats() == {"cpus": 6, "mem": 6144}
+    assert small.allocator.consumed_quota("r").to_floats() == {"cpus": 6, "mem": 6144}
 
 
 def test_quota_can_be_taken_away() -> None:

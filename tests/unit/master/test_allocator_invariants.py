@@ -140,7 +140,7 @@ class Life(RuleBasedStateMachine):
             del self.held[key]
         if seconds and framework in self.roles and part:
             until = self.small.clock.now() + max(seconds, 1.0)
-            self.refused.append((framework, role, agent, part.unallocated(), until))
+            self.refused.append((framework, role, agent, part.to_unallocated(), until))
 
     @rule(data=st.data())
     def reserve(self, data: st.DataObject) -> None:
@@ -149,13 +149,13 @@ class Life(RuleBasedStateMachine):
             return
         framework, agent = key = data.draw(st.sampled_from(sorted(self.held)))
         role = data.draw(st.sampled_from(sorted(self.held[key].allocations())))
-        consumed = self.held[key].allocations()[role].unreserved()
+        consumed = self.held[key].allocations()[role].select_unreserved()
         dynamic = Resource.ReservationInfo(type=Resource.ReservationInfo.Type.DYNAMIC, role=role)
         conversion = Conversion(consumed, push_reservation(consumed, dynamic))
         if consumed:
             self.allocator.update_allocation(framework, agent, [conversion])
             self.held[key] = conversion.apply(self.held[key])
-            self.totals[agent] = conversion.unallocated().apply(self.totals[agent])
+            self.totals[agent] = conversion.to_unallocated().apply(self.totals[agent])
 
     @rule(
         role=st.sampled_from(["r", "s"]), guarantee=st.sampled_from([0, 1, 5]), limit=st.sampled_from([None, 0, 2, 5])
@@ -183,7 +183,7 @@ class Life(RuleBasedStateMachine):
             assert resources.scalar("cpus") >= 0.01 or resources.scalar("mem") >= 32
             for who, for_role, where, refused, until in self.refused:
                 if (who, for_role, where) == (framework, role, agent) and until > now:
-                    assert not refused.contains(resources.unallocated())
+                    assert not refused.contains(resources.to_unallocated())
             self.held[framework, agent] = self.held.get((framework, agent), Resources()) + resources
         for role, limits in self.limits.items():
             for name, limit in limits.items():
@@ -220,7 +220,7 @@ class Life(RuleBasedStateMachine):
     @invariant()
     def nothing_is_lost_or_given_twice(self) -> None:
         for agent, total in self.totals.items():
-            parts = [resources.unallocated() for (_, on), resources in self.held.items() if on == agent]
+            parts = [resources.to_unallocated() for (_, on), resources in self.held.items() if on == agent]
             assert sum(parts, self.allocator.available(agent)) == total
 
     @invariant()
@@ -233,10 +233,10 @@ class Life(RuleBasedStateMachine):
                 ),
                 Resources(),
             )
-            assert self.allocator.allocated(role) == mine
+            assert self.allocator.sum_allocated(role) == mine
         consumed: dict[str, int] = defaultdict(int)
         for resources in self.held.values():
-            for role, part in resources.unreserved().allocations().items():
+            for role, part in resources.select_unreserved().allocations().items():
                 consumed[role.partition("/")[0]] += part.quantities().get("mem", 0)
         for total in self.totals.values():
             for role, part in total.reservations().items():

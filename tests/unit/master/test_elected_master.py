@@ -102,7 +102,7 @@ def test_a_scheduler_neither_subscribes_nor_calls_before_its_guard_lets_it() -> 
 
 @pytest.mark.parametrize(("agents", "seconds"), [(1, 0.1), (500, 1.0), (1000, 2.0), (10_000, 2.0), (None, 2.0)])
 def test_agents_spread_their_first_attempts_by_the_size_of_the_cluster(agents: int | None, seconds: float) -> None:
-    assert master_link.spread(2.0, agents) == seconds
+    assert master_link.compute_initial_backoff(2.0, agents) == seconds
 
 
 class Agent:
@@ -111,15 +111,15 @@ class Agent:
     def __init__(self) -> None:
         self.admitted = asyncio.Event()
 
-    def registration(self) -> agent_protocol.Register:
+    def make_registration(self) -> agent_protocol.Register:
         return agent_protocol.Register(AgentInfo(hostname="localhost"), "1.11.0")
 
-    def registered(self, agent_id: AgentID, master: MasterInfo) -> None:
+    def on_registered(self, agent_id: AgentID, master: MasterInfo) -> None:
         self.admitted.set()
 
-    def disconnected(self) -> None: ...
+    def on_disconnected(self) -> None: ...
 
-    def from_master(self, message: agent_protocol.ToAgent) -> None: ...
+    def handle_master_message(self, message: agent_protocol.ToAgent) -> None: ...
 
 
 def test_an_agent(monkeypatch: pytest.MonkeyPatch) -> None:

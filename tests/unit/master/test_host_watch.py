@@ -17,7 +17,7 @@ from mesosctl.runtime.master import host_probe, host_watch
 from mesosctl.runtime.master.actions import Action, HostAnswer, Persist, ProbeHost, ToAgent
 from mesosctl.runtime.master.core import Master
 from mesosctl.runtime.master.options import MasterOptions
-from mesosctl.runtime.master.program import options
+from mesosctl.runtime.master.program import build_master_options
 from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
 from tests.clock import SimulatedClock
@@ -47,14 +47,14 @@ class Swarm:
     def _carry_out(self, action: Action) -> None:
         match action:
             case Persist():
-                self.clock.after(0, self.master.persisted)
+                self.clock.after(0, self.master.on_persisted)
             case ToAgent(stream, agent_protocol.Ping()) if stream not in self.silent:
                 self.pings += 1
-                self.clock.after(0, lambda: self.master.agent_message(stream, agent_protocol.Pong()))
+                self.clock.after(0, lambda: self.master.handle_agent_message(stream, agent_protocol.Pong()))
             case ProbeHost(agent_id):
                 self.probes += 1
                 answer = HostAnswer.SILENT if agent_id in self.silent else HostAnswer.ALIVE
-                self.clock.after(host_probe.PROBE_SECONDS, lambda: self.master.host_probed(agent_id, answer))
+                self.clock.after(host_probe.PROBE_SECONDS, lambda: self.master.on_host_probed(agent_id, answer))
 
 
 @pytest.fixture
@@ -105,15 +105,15 @@ def test_the_rate_limit_holds_and_an_answer_cancels_a_waiting_removal() -> None:
 )
 def test_timers_that_are_set_take_precedence(arguments: str, expected: tuple[bool, bool]) -> None:
     flags, _ = load(MasterFlags, ["--ip=127.0.0.1", "--hostname=localhost", *arguments.split()], {})
-    chosen = options(flags, flags.address())
+    chosen = build_master_options(flags, flags.address())
     assert (chosen.watch_hosts, chosen.watch_hosts_after_failover) == expected
 
 
 def test_a_kernel_answers_for_a_program_that_is_frozen_or_gone() -> None:
     with socket.create_server(("127.0.0.1", 0)) as never_accepts:
         port = never_accepts.getsockname()[1]
-        assert asyncio.run(host_probe.probe("127.0.0.1", port, None)) is HostAnswer.ALIVE
-    assert asyncio.run(host_probe.probe("127.0.0.1", port, None)) is HostAnswer.REFUSED
+        assert asyncio.run(host_probe.probe_host("127.0.0.1", port, None)) is HostAnswer.ALIVE
+    assert asyncio.run(host_probe.probe_host("127.0.0.1", port, None)) is HostAnswer.REFUSED
 
 
 def test_an_acknowledged_stream_shows_a_host_whose_port_is_silent(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -122,7 +122,7 @@ def test_an_acknowledged_stream_shows_a_host_whose_port_is_silent(monkeypatch: p
     async def answers(port: int) -> list[HostAnswer]:
         _, writer = await asyncio.open_connection("127.0.0.1", port)  # fills the queue, so further SYNs are dropped
         try:
-            return [await host_probe.probe("127.0.0.1", port, stream) for stream in (None, writer.transport)]
+            return [await host_probe.probe_host("127.0.0.1", port, stream) for stream in (None, writer.transport)]
         finally:
             writer.close()
 
@@ -140,13 +140,13 @@ def test_a_ping_that_has_not_left_the_master_is_not_acknowledged(unanswered_prob
     tcp_info = struct.pack("=8B5I", 1, 0, 0, unanswered_probes, 0, 0, 0, 0, 0, 0, 0, 0, unacknowledged)
     stream.get_extra_info("socket").getsockopt.return_value = tcp_info
 
-    with mock.patch.object(host_probe, "_connect", return_value=HostAnswer.SILENT):
-        assert asyncio.run(host_probe.probe("127.0.0.1", 1, stream)) is expected
+    with mock.patch.object(host_probe, "_try_connect", return_value=HostAnswer.SILENT):
+        assert asyncio.run(host_probe.probe_host("127.0.0.1", 1, stream)) is expected
 
 
 def test_a_master_without_file_descriptors_blames_no_host() -> None:
     async def answer() -> HostAnswer:
         with mock.patch.object(socket, "socket", side_effect=OSError(errno.EMFILE, "Too many open files")):
-            return await host_probe.probe("127.0.0.1", 1, None)
+            return await host_probe.probe_host("127.0.0.1", 1, None)
 
     assert asyncio.run(answer()) is HostAnswer.UNKNOWN

@@ -14,7 +14,7 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.coordination.address import HostPort, parse_zookeeper
 from mesosctl.runtime.coordination.registry import Changes, DeposedError, MemoryStorage
 from mesosctl.runtime.http.answers import empty_response
-from mesosctl.runtime.http.server import application, serve
+from mesosctl.runtime.http.server import create_application, serve
 from mesosctl.runtime.marathon.leader import MarathonLeadership as Candidate
 from mesosctl.runtime.master import leadership, server
 from mesosctl.runtime.master.core import Master
@@ -84,7 +84,7 @@ def run(
 
         paths = ("/state", "/flags", "/metrics/snapshot", "/metrics/prometheus", "/api/v1", "/redirect")
         paths += (agent_protocol.PATH, "/api/v1/scheduler")
-        app = application("/master", [web.route("*", path, answer) for path in paths])
+        app = create_application("/master", [web.route("*", path, answer) for path in paths])
         app.middlewares.append(leading.middleware())
         runner = await serve(app, "127.0.0.1", 0)
         port = runner.addresses[0][1]
@@ -219,7 +219,7 @@ def test_a_master_that_cannot_write_its_registry_stops(
 
         monkeypatch.setattr(server, "abort", stop)
         master = server.Server(MasterOptions(info=OWN, registry_store_timeout=0.01), BrokenStorage(error)).master
-        info = AgentInfo(hostname="localhost", resources=Resources.parse("cpus:1").messages())
+        info = AgentInfo(hostname="localhost", resources=Resources.parse("cpus:1").to_messages())
         master.register_agent("a1", "127.0.0.1", agent_protocol.Register(info, "1.11.0"))
         return await asyncio.wait_for(stopped, 30)
 

@@ -10,7 +10,7 @@ import pytest
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.master.rate_limits import RateLimiter, Throttle
-from mesosctl.runtime.master.views.metrics import metrics_view
+from mesosctl.runtime.master.views.metrics import collect_metrics
 from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID, RateLimit, RateLimits
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.errors import Refusal
@@ -99,14 +99,14 @@ def test_a_second_scheduler_displaces_the_first(cluster: Cluster) -> None:
 
 def test_the_displaced_stream_breaking_later_changes_nothing(cluster: Cluster) -> None:
     cluster.subscribe("s2")
-    cluster.master.scheduler_disconnected("s1")
+    cluster.master.on_scheduler_disconnected("s1")
     cluster.clock.advance(0)
     assert cluster.master.state.frameworks[FRAMEWORK].connected
 
 
 def test_a_scheduler_that_comes_back_in_time_keeps_its_tasks(cluster: Cluster) -> None:
     cluster.launch("t")
-    cluster.master.scheduler_disconnected("s1")
+    cluster.master.on_scheduler_disconnected("s1")
     with pytest.raises(Refusal, match="Framework is not subscribed") as refusal:
         cluster.call("s1", "SUPPRESS")
     assert refusal.value.status == 403
@@ -118,7 +118,7 @@ def test_a_scheduler_that_comes_back_in_time_keeps_its_tasks(cluster: Cluster) -
 
 def test_after_the_failover_timeout_a_framework_is_over(cluster: Cluster) -> None:
     cluster.launch("t")
-    cluster.master.scheduler_disconnected("s1")
+    cluster.master.on_scheduler_disconnected("s1")
     cluster.pass_with_pongs(61, "a1")
     assert cluster.messages(agent_protocol.ShutdownFramework) == [
         agent_protocol.ShutdownFramework(FrameworkID(FRAMEWORK))
@@ -134,7 +134,7 @@ def test_offers_of_a_disconnected_framework_go_to_others(cluster: Cluster) -> No
     cluster.subscribe("s2", "other")
     cluster.clock.advance(1)
     assert types(cluster, "s2") == ["SUBSCRIBED", "HEARTBEAT"]
-    cluster.master.scheduler_disconnected("s1")
+    cluster.master.on_scheduler_disconnected("s1")
     cluster.clock.advance(1)
     assert types(cluster, "s2") == ["OFFERS"]
 
@@ -216,7 +216,7 @@ def test_a_clock_that_is_set_back_delays_nothing() -> None:
     cluster.clock.advance(5)
     assert turns == [0, 1, 2]
     assert cluster.take("s1", "OFFERS")
-    assert 0 < asyncio.run(metrics_view(cluster.master.state))["master/uptime_secs"] < 60
+    assert 0 < asyncio.run(collect_metrics(cluster.master.state))["master/uptime_secs"] < 60
 
 
 def test_an_offer_that_is_not_used_in_time_is_rescinded() -> None:
@@ -276,7 +276,7 @@ def test_reserving_gives_the_agent_something_to_keep(cluster: Cluster) -> None:
     assert event.update_operation_status.status.state == "OPERATION_FINISHED"
     (message,) = cluster.messages(agent_protocol.Checkpoint)
     assert [(each.name, each.reservations[0].role) for each in message.resources] == [("cpus", "eng")]
-    assert cluster.master.state.agents[AGENT].total.reserved("eng").scalar("cpus") == 1
+    assert cluster.master.state.agents[AGENT].total.select_reserved("eng").scalar("cpus") == 1
 
 
 # Tasks.
@@ -518,7 +518,7 @@ def test_an_unreachable_agent_comes_back_with_its_tasks(cluster: Cluster) -> Non
 
 def test_a_disconnected_agent_is_in_no_offer_until_it_is_back(cluster: Cluster) -> None:
     cluster.take("s1")
-    cluster.master.agent_disconnected("a1")
+    cluster.master.on_agent_disconnected("a1")
     assert types(cluster) == ["RESCIND"]
     cluster.clock.advance(5)
     assert types(cluster) == []
@@ -529,7 +529,7 @@ def test_a_disconnected_agent_is_in_no_offer_until_it_is_back(cluster: Cluster) 
 
 def test_a_launch_that_never_arrived_is_dropped(cluster: Cluster) -> None:
     cluster.launch("t", "u")
-    cluster.master.agent_disconnected("a1")
+    cluster.master.on_agent_disconnected("a1")
     cluster.take("s1")
     cluster.register("a2", AGENT, (running("u"),))
     assert cluster.statuses() == [("t", "TASK_DROPPED", "REASON_RECONCILIATION")]
@@ -538,7 +538,7 @@ def test_a_launch_that_never_arrived_is_dropped(cluster: Cluster) -> None:
 
 def test_a_kill_that_was_missed_is_repeated(cluster: Cluster) -> None:
     cluster.launch("t")
-    cluster.master.agent_disconnected("a1")
+    cluster.master.on_agent_disconnected("a1")
     cluster.call("s1", "KILL", task_id={"value": "t"})
     cluster.register("a2", AGENT, (running("t"),))
     assert [each.task_id.value for each in cluster.messages(agent_protocol.KillTask, "a2")] == ["t"]
@@ -559,7 +559,7 @@ def test_tasks_that_only_agents_know_wait_for_their_framework() -> None:
 
 def test_an_agent_shuts_down_executors_of_completed_frameworks(cluster: Cluster) -> None:
     cluster.launch("t")
-    cluster.master.agent_disconnected("a1")
+    cluster.master.on_agent_disconnected("a1")
     cluster.call("s1", "TEARDOWN")
     cluster.register("a2", AGENT, (running("t"),))
     assert len(cluster.messages(agent_protocol.ShutdownFramework, "a2")) == 1
@@ -589,7 +589,7 @@ def test_nothing_is_held_twice_or_lost(cluster: Cluster) -> None:
         cluster.launch(f"a{turn}", f"b{turn}", stream=f"s{turn}")
         cluster.update(f"a{turn}", "TASK_FAILED", stream=f"a{turn}")
         cluster.subscribe(f"s{turn + 1}")
-        cluster.master.agent_disconnected(f"a{turn}")
+        cluster.master.on_agent_disconnected(f"a{turn}")
         cluster.register(f"a{turn + 1}", AGENT, (running(f"b{turn}"),))
         cluster.update(f"b{turn}", "TASK_FINISHED", stream=f"a{turn + 1}")
     cluster.clock.advance(10)

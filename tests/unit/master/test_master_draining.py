@@ -132,7 +132,7 @@ def test_an_agent_that_comes_back_goes_on_draining(cluster: Cluster) -> None:
 
 
 def test_a_disconnected_agent_is_drained_when_it_is_back(cluster: Cluster) -> None:
-    cluster.master.agent_disconnected("a1")
+    cluster.master.on_agent_disconnected("a1")
     drain(cluster)
     assert not cluster.messages(agent_protocol.KillTask)
     cluster.register("a2", AGENT, (running("t"),))
@@ -142,7 +142,7 @@ def test_a_disconnected_agent_is_drained_when_it_is_back(cluster: Cluster) -> No
 def test_a_disconnected_agent_without_tasks_is_drained_when_it_is_back() -> None:
     cluster = Cluster()
     cluster.register()
-    cluster.master.agent_disconnected("a1")
+    cluster.master.on_agent_disconnected("a1")
     drain(cluster)
     cluster.clock.advance(20)
     assert state(cluster) is DrainState.DRAINING
@@ -153,7 +153,7 @@ def test_a_disconnected_agent_without_tasks_is_drained_when_it_is_back() -> None
 
 def test_a_reactivated_agent_is_offered_once_it_reconnects(cluster: Cluster) -> None:
     cluster.master.commit(draining(cluster).deactivate(AGENT))
-    cluster.master.agent_disconnected("a1")
+    cluster.master.on_agent_disconnected("a1")
     cluster.take("s1")
     cluster.master.commit(draining(cluster).reactivate(AGENT))
     cluster.clock.advance(2)

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from mesosctl.runtime import agent_news, agent_protocol
-from mesosctl.runtime.master.views.overview import state_view
+from mesosctl.runtime.master.views.overview import make_state_view
 from mesosctl.runtime.protocol.basics import AgentID, ExecutorID, FrameworkID
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.errors import Refusal
@@ -71,7 +71,7 @@ def test_a_framework_changes_with_its_scheduler(cluster: Cluster) -> None:
     assert (info.name, info.failover_timeout, info.webui_url) == ("renamed", 5.0, "http://w")
     (told,) = cluster.messages(agent_protocol.UpdateFramework)[-1:]
     assert told.framework.name == "renamed"
-    cluster.master.scheduler_disconnected("s3")
+    cluster.master.on_scheduler_disconnected("s3")
     cluster.pass_with_pongs(6, "a1")
     assert FRAMEWORK in cluster.master.state.completed
 
@@ -121,7 +121,7 @@ def test_a_framework_that_was_torn_down_does_not_come_back(cluster: Cluster) -> 
 
 
 def test_an_executor_that_ended_while_its_scheduler_was_away(cluster: Cluster) -> None:
-    cluster.master.scheduler_disconnected("s2")
+    cluster.master.on_scheduler_disconnected("s2")
     uuid = cluster.update("t", "TASK_FAILED")
     cluster.subscribe("s3")
     call: dict[str, Any] = {"task_id": {"value": "t"}}
@@ -136,9 +136,9 @@ def test_an_executor_without_tasks_is_known_to_the_next_master() -> None:
     cluster = Cluster()
     framework = msgspec.convert({**INFO, "id": {"value": FRAMEWORK}}, FrameworkInfo)
     agent = AgentInfo(
-        hostname="localhost", port=5051, id=AgentID(AGENT), resources=Resources.parse("cpus:2").messages()
+        hostname="localhost", port=5051, id=AgentID(AGENT), resources=Resources.parse("cpus:2").to_messages()
     )
-    resources = Resources.parse("cpus:1").allocated_to("*").messages()
+    resources = Resources.parse("cpus:1").allocated_to("*").to_messages()
     executor = ExecutorInfo(executor_id=ExecutorID("e"), framework_id=framework.id, resources=resources)
     running = agent_protocol.RunningExecutor(FrameworkID(FRAMEWORK), executor)
     cluster.master.register_agent(
@@ -149,7 +149,7 @@ def test_an_executor_without_tasks_is_known_to_the_next_master() -> None:
     (offers,) = cluster.take("s1", "OFFERS")
     assert offers.offers
     assert offers.offers.offers[0].executor_ids == (ExecutorID("e"),)
-    assert Resources.of(offers.offers.offers[0].resources).scalar("cpus") == 1
+    assert Resources.from_messages(offers.offers.offers[0].resources).scalar("cpus") == 1
     cluster.call("s1", "SHUTDOWN", executor_id={"value": "e"}, agent_id={"value": AGENT})
     assert cluster.messages(agent_protocol.ShutdownExecutor)
     cluster.send("a1", agent_protocol.ExecutorExited(FrameworkID(FRAMEWORK), ExecutorID("e"), 0))
@@ -169,7 +169,7 @@ def test_agents_tell_a_new_master_what_has_ended(cluster: Cluster) -> None:
     assert [each.id for each in completed] == ["t0", "t1"]
     after.send("a1", agent_protocol.History(ended[::-1]))
     after.send("a1", agent_protocol.History(ended[:3]))
-    (framework,) = state_view(after.master.state, {}, None)["frameworks"]
+    (framework,) = make_state_view(after.master.state, {}, None)["frameworks"]
     told = [(each["id"], each["slave_id"], each["state"]) for each in framework["completed_tasks"]]
     assert told == [(f"t{number}", AGENT, "TASK_FINISHED") for number in (2, 3, 4)]
     assert after.take("s1", "UPDATE") == []
@@ -201,8 +201,8 @@ def finished(task_id: str, at: float) -> agent_protocol.RunningTask:
 def test_scheduler_and_agent_come_back_together(cluster: Cluster) -> None:
     """The update that neither saw acknowledged is told to the scheduler that is here now, and is acknowledged once."""
     uuid = cluster.update("t", "TASK_FINISHED")
-    cluster.master.scheduler_disconnected("s2")
-    cluster.master.agent_disconnected("a1")
+    cluster.master.on_scheduler_disconnected("s2")
+    cluster.master.on_agent_disconnected("a1")
     cluster.subscribe("s3")
     assert cluster.statuses("s3") == []
     told = running("t", "TASK_FINISHED")
@@ -222,5 +222,7 @@ def test_only_the_master_describes_agents_and_only_to_those_who_ask(cluster: Clu
     cluster.subscribe("s3", labels={"labels": [msgspec.to_builtins(agent_news.LABEL)]})
     cluster.register("a3", AGENT, port=7051)
     cluster.send("a3", agent_protocol.ExecutorMessage(FrameworkID(FRAMEWORK), agent_news.EXECUTOR_ID, b"{}"))
-    news = [agent_news.read(event.message.data) for event in cluster.take("s3", "MESSAGE") if event.message]
+    news = [
+        agent_news.decode_agent_info(event.message.data) for event in cluster.take("s3", "MESSAGE") if event.message
+    ]
     assert [info and info.port for info in news] == [6051, 7051]

@@ -13,9 +13,14 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.flags.base import FlagError, load
 from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.runtime.master import whitelist
-from mesosctl.runtime.master.allocation_flags import allocation_options, rate_limits, roles, weights
+from mesosctl.runtime.master.allocation_flags import (
+    parse_allocation_options,
+    parse_rate_limits,
+    parse_roles,
+    parse_weights,
+)
 from mesosctl.runtime.master.allocator import AllocatorOptions
-from mesosctl.runtime.master.program import master_info
+from mesosctl.runtime.master.program import create_master_info
 from mesosctl.runtime.master.rate_limits import Throttle
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.scheduler import Call
@@ -30,11 +35,11 @@ def flags(*given: str) -> MasterFlags:
 
 
 def test_the_defaults_are_those_of_the_allocator() -> None:
-    assert allocation_options(flags()) == AllocatorOptions()
+    assert parse_allocation_options(flags()) == AllocatorOptions()
 
 
 def test_flags_for_the_allocator() -> None:
-    options = allocation_options(
+    options = parse_allocation_options(
         flags(
             '--domain={"fault_domain":{"region":{"name":"eu"},"zone":{"name":"z"}}}',
             "--min_allocatable_resources=cpus:1;mem:10|disk:5",
@@ -53,7 +58,7 @@ def test_flags_for_the_allocator() -> None:
 
 def test_a_domain_is_shown_as_it_is_given() -> None:
     given = '{"fault_domain":{"region":{"name":"eu"},"zone":{"name":"z"}}}'
-    assert flags(f"--domain={given}").shown()["domain"] == given
+    assert flags(f"--domain={given}").format_values()["domain"] == given
     with pytest.raises(FlagError, match=r"Missing required fields: fault_domain\.zone"):
         flags('--domain={"fault_domain":{"region":{"name":"eu"}}}')
 
@@ -61,10 +66,10 @@ def test_a_domain_is_shown_as_it_is_given() -> None:
 @pytest.mark.parametrize(
     ("read", "text", "expected"),
     [
-        (roles, None, None),
-        (roles, "a, b/c", {"a", "b/c"}),
-        (weights, None, {}),
-        (weights, "a=2,b/c=0.5", {"a": 2.0, "b/c": 0.5}),
+        (parse_roles, None, None),
+        (parse_roles, "a, b/c", {"a", "b/c"}),
+        (parse_weights, None, {}),
+        (parse_weights, "a=2,b/c=0.5", {"a": 2.0, "b/c": 0.5}),
     ],
 )
 def test_roles_and_weights(read: Any, text: str | None, expected: Any) -> None:
@@ -74,10 +79,10 @@ def test_roles_and_weights(read: Any, text: str | None, expected: Any) -> None:
 @pytest.mark.parametrize(
     ("read", "text", "problem"),
     [
-        (roles, "-a", "begins with a dash"),
-        (weights, "a", "Invalid weight: 'a'"),
-        (weights, "a=0", "Weights must be positive"),
-        (weights, "a=x", "could not convert"),
+        (parse_roles, "-a", "begins with a dash"),
+        (parse_weights, "a", "Invalid weight: 'a'"),
+        (parse_weights, "a=0", "Weights must be positive"),
+        (parse_weights, "a=x", "could not convert"),
     ],
 )
 def test_roles_and_weights_that_are_refused(read: Any, text: str, problem: str) -> None:
@@ -106,7 +111,7 @@ def test_agents_without_a_domain_can_be_refused() -> None:
 
 
 def throttle(text: str) -> tuple[Throttle, SimulatedClock]:
-    limits, clock = rate_limits(text), SimulatedClock()
+    limits, clock = parse_rate_limits(text), SimulatedClock()
     assert limits
     return Throttle(limits, clock), clock
 
@@ -132,7 +137,7 @@ def test_beyond_the_capacity_calls_are_refused() -> None:
 
 
 def test_frameworks_are_limited_by_their_principal() -> None:
-    cluster = Cluster(rate_limits=rate_limits('{"limits":[{"principal":"p","qps":1}]}'))
+    cluster = Cluster(rate_limits=parse_rate_limits('{"limits":[{"principal":"p","qps":1}]}'))
     cluster.subscribe(principal="p")
     call = msgspec.convert({"type": "REVIVE", "framework_id": {"value": FRAMEWORK}}, Call)
     assert [cluster.master.delay(call) for _ in range(2)] == [0, 1]
@@ -141,7 +146,7 @@ def test_frameworks_are_limited_by_their_principal() -> None:
 
 
 def test_a_scheduler_that_takes_over_has_what_is_left_of_the_limit() -> None:
-    cluster = Cluster(rate_limits=rate_limits('{"limits":[{"principal":"p","qps":1}]}'))
+    cluster = Cluster(rate_limits=parse_rate_limits('{"limits":[{"principal":"p","qps":1}]}'))
     cluster.subscribe(principal="p")
     call = msgspec.convert({"type": "REVIVE", "framework_id": {"value": FRAMEWORK}}, Call)
     assert [cluster.master.delay(call) for _ in range(2)] == [0, 1]
@@ -193,5 +198,5 @@ def test_agents_that_are_not_whitelisted_are_not_offered() -> None:
 
 def test_schedulers_are_told_capabilities_that_mesos_1_11_names() -> None:
     """mesos-go refuses a JSON stream whose first event names another one."""
-    info = master_info(ServerAddress("0.0.0.0", 5050, "10.0.0.1", 5050, "m1"))
+    info = create_master_info(ServerAddress("0.0.0.0", 5050, "10.0.0.1", 5050, "m1"))
     assert [each.type for each in info.capabilities] == ["AGENT_UPDATE", "AGENT_DRAINING"]

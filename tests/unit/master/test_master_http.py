@@ -220,7 +220,7 @@ def test_endpoints(prefix: str) -> None:
 
 def test_an_agent_over_http() -> None:
     async def scenario(running: Running) -> None:
-        info = AgentInfo(hostname="localhost", resources=Resources.parse(RESOURCES).messages())
+        info = AgentInfo(hostname="localhost", resources=Resources.parse(RESOURCES).to_messages())
         path = running.url + agent_protocol.PATH
         said: asyncio.Queue[agent_protocol.FromAgent | None] = asyncio.Queue()
         said.put_nowait(agent_protocol.Register(info, "1.11.0"))

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.master.operator.messages import framework_message
+from mesosctl.runtime.master.operator.messages import build_framework_message
 from mesosctl.runtime.protocol.basics import MachineID
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.maintenance import Schedule
@@ -69,14 +69,14 @@ def inverse(cluster: Cluster) -> str:
 def test_from_the_schedule_to_down_and_up_again() -> None:
     maintenance = (cluster := Cluster()).master.maintenance
     set_schedule(cluster, [ELSEWHERE])
-    assert as_json(maintenance.schedule()) == {
+    assert as_json(maintenance.build_schedule()) == {
         "windows": [{"unavailability": UNAVAILABILITY, "machine_ids": [ELSEWHERE]}]
     }
-    assert as_json(maintenance.status()) == {"draining_machines": [{"id": ELSEWHERE}]}
+    assert as_json(maintenance.build_status()) == {"draining_machines": [{"id": ELSEWHERE}]}
     cluster.master.commit(maintenance.start(machines(ELSEWHERE)))
-    assert as_json(maintenance.status()) == {"down_machines": [ELSEWHERE]}
+    assert as_json(maintenance.build_status()) == {"down_machines": [ELSEWHERE]}
     cluster.master.commit(maintenance.stop(machines(ELSEWHERE)))
-    assert as_json(maintenance.status()) == as_json(maintenance.schedule()) == {}
+    assert as_json(maintenance.build_status()) == as_json(maintenance.build_schedule()) == {}
 
 
 def test_the_next_master_knows_the_schedule_and_who_is_down(cluster: Cluster) -> None:
@@ -84,8 +84,8 @@ def test_the_next_master_knows_the_schedule_and_who_is_down(cluster: Cluster) ->
     set_schedule(cluster, [ELSEWHERE], [other])
     cluster.master.commit(cluster.master.maintenance.start(machines(ELSEWHERE)))
     after = Cluster(cluster.registry).master.maintenance
-    assert after.schedule() == cluster.master.maintenance.schedule()
-    assert after.status() == cluster.master.maintenance.status()
+    assert after.build_schedule() == cluster.master.maintenance.build_schedule()
+    assert after.build_status() == cluster.master.maintenance.build_status()
 
 
 def test_frameworks_on_a_machine_get_an_inverse_offer(cluster: Cluster) -> None:
@@ -96,11 +96,11 @@ def test_frameworks_on_a_machine_get_an_inverse_offer(cluster: Cluster) -> None:
     assert events[2].offers.offers[0].unavailability.start.nanoseconds == START
     asked = events[1].inverse_offers.inverse_offers[0]
     assert asked.url.address.port == 5051
-    framework = framework_message(cluster.master.state.frameworks[FRAMEWORK], cluster.master.state)
+    framework = build_framework_message(cluster.master.state.frameworks[FRAMEWORK], cluster.master.state)
     assert framework.inverse_offers == (asked,)
     answer = {"inverse_offer_ids": [{"value": asked.id.value}], "filters": {"refuse_seconds": 3}}
     assert cluster.call("s1", "DECLINE_INVERSE_OFFERS", **answer) == 202
-    (machine,) = as_json(cluster.master.maintenance.status())["draining_machines"]
+    (machine,) = as_json(cluster.master.maintenance.build_status())["draining_machines"]
     (status,) = machine["statuses"]
     assert (status["status"], status["framework_id"]["value"]) == ("DECLINE", FRAMEWORK)
     cluster.clock.advance(2)
@@ -108,7 +108,7 @@ def test_frameworks_on_a_machine_get_an_inverse_offer(cluster: Cluster) -> None:
     cluster.clock.advance(2)
     again = inverse(cluster)
     cluster.call("s1", "ACCEPT_INVERSE_OFFERS", inverse_offer_ids=[{"value": again}])
-    assert cluster.master.inverse_offers.statuses(AGENT)[0].status == "ACCEPT"
+    assert cluster.master.inverse_offers.list_answers(AGENT)[0].status == "ACCEPT"
 
 
 def test_hostname_and_address_must_both_agree(cluster: Cluster) -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.http.prometheus import of_mesos
-from mesosctl.runtime.master.views.metrics import metrics_view
+from mesosctl.runtime.http.prometheus import format_mesos_metrics
+from mesosctl.runtime.master.views.metrics import collect_metrics
 from mesosctl.runtime.protocol.basics import AgentID, FrameworkID, TaskID
 from mesosctl.runtime.protocol.quota import QuotaConfig
 from mesosctl.runtime.protocol.resources import Value
@@ -15,7 +15,7 @@ from tests.unit.master_cluster import AGENT, FRAMEWORK, Cluster
 
 
 def metrics(cluster: Cluster) -> dict[str, float]:
-    return asyncio.run(metrics_view(cluster.master.state))
+    return asyncio.run(collect_metrics(cluster.master.state))
 
 
 def test_offers_and_operations_of_a_framework() -> None:
@@ -43,7 +43,10 @@ def test_metrics_show_the_quota_of_a_role() -> None:
     found = metrics(cluster)
     prefix = "allocator/mesos/quota/roles/dev/resources/cpus"
     assert [found[f"{prefix}/{name}"] for name in ("guarantee", "limit", "offered_or_allocated")] == [1.0, 1.5, 0.0]
-    assert 'mesos_allocator_mesos_quota_roles_resources_guarantee{role="dev",resource="cpus"} 1' in of_mesos(found)
+    assert (
+        'mesos_allocator_mesos_quota_roles_resources_guarantee{role="dev",resource="cpus"} 1'
+        in format_mesos_metrics(found)
+    )
 
 
 def test_the_source_of_a_lost_task_is_a_slave() -> None:

@@ -49,8 +49,8 @@ class Life:
     def check(self) -> None:
         """What is offered or used of an agent is there, once, and all else is free, as the allocator sees it, too."""
         for agent in self.state.agents.values():
-            used = sum(agent.used.values(), NOTHING).unallocated()
-            offered = sum((offer.resources for offer in agent.offers.values()), NOTHING).unallocated()
+            used = sum(agent.used.values(), NOTHING).to_unallocated()
+            offered = sum((offer.resources for offer in agent.offers.values()), NOTHING).to_unallocated()
             assert agent.total.contains(used + offered), (agent.id, agent.total, used, offered)
             free = agent.total - used - offered
             assert self.state.allocator.available(agent.id) == free, (agent.id, used, offered)
@@ -68,7 +68,7 @@ class Life:
 
     def do_agent_breaks(self) -> None:
         if agent := self._agent():
-            self.master.agent_disconnected(agent.stream or "")
+            self.master.on_agent_disconnected(agent.stream or "")
 
     def do_agent_comes(self) -> None:
         """With all tasks that the master thinks it has, or some of them."""

@@ -121,7 +121,7 @@ def test_quota_that_cannot_be_set(cluster: Cluster, bad: QuotaConfig, problem: s
 
 def test_the_capacity_is_that_of_all_agents_connected_or_not_reserved_or_not(cluster: Cluster) -> None:
     cluster.register("a2", port=5052, resources="cpus(eng):2;mem:10")
-    cluster.master.agent_disconnected("a1")
+    cluster.master.on_agent_disconnected("a1")
     cluster.master.commit(cluster.master.quotas.update((config("a", {"cpus": 4}),), force=False))
     assert (
         "exceed cluster capacity 'cpus:4;"

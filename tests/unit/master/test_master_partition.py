@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.master.views.frameworks import framework_view
+from mesosctl.runtime.master.views.frameworks import make_framework_view
 from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.errors import Refusal
@@ -35,7 +35,7 @@ def reconcile(cluster: Cluster, task_id: str, stream: str = "s1", agent_id: str 
 
 def tasks_of(cluster: Cluster) -> dict[str, list[tuple[str, str]]]:
     """What `/state` shows of the framework's tasks."""
-    view: Any = msgspec.to_builtins(framework_view(cluster.master.state.frameworks[FRAMEWORK]))
+    view: Any = msgspec.to_builtins(make_framework_view(cluster.master.state.frameworks[FRAMEWORK]))
     kinds = ("tasks", "unreachable_tasks", "completed_tasks")
     return {kind: [(each["id"], each["state"]) for each in view[kind]] for kind in kinds if view[kind]}
 
@@ -144,7 +144,7 @@ def test_an_agent_that_reconnects_without_need(info: dict[str, Any]) -> None:
 @KINDS
 def test_a_framework_that_was_away_when_its_agent_was_lost(info: dict[str, Any]) -> None:
     cluster = launched({**info, "failover_timeout": 1000.0}, "t")
-    cluster.master.scheduler_disconnected("s1")
+    cluster.master.on_scheduler_disconnected("s1")
     cluster.clock.advance(PARTITION_SECONDS)
     cluster.subscribe("s2", **{**info, "failover_timeout": 1000.0})
     assert reconcile(cluster, "t", "s2") == ("TASK_UNREACHABLE" if info is INFO else "TASK_LOST", True)

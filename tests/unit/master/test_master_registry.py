@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.coordination.registry import MAX_VALUE_BYTES
-from mesosctl.runtime.master.views.metrics import metrics_view
+from mesosctl.runtime.master.views.metrics import collect_metrics
 from mesosctl.runtime.protocol.basics import FrameworkID, TaskID
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.resources import Attribute, Value
@@ -72,7 +72,7 @@ def test_an_agent_that_left_before_it_was_admitted_is_disconnected() -> None:
     cluster = Cluster()
     cluster.holds_writes = True
     cluster.register("a1")
-    cluster.master.agent_disconnected("a1")
+    cluster.master.on_agent_disconnected("a1")
     cluster.register("a2")
     cluster.holds_writes = False
     cluster.write()
@@ -85,7 +85,7 @@ def test_a_reconnecting_agent_needs_no_write() -> None:
     cluster = Cluster()
     cluster.register("a1")
     cluster.holds_writes = True
-    cluster.master.agent_disconnected("a1")
+    cluster.master.on_agent_disconnected("a1")
     cluster.register("a2", AGENT)
     assert cluster.messages(agent_protocol.Registered, "a2")
     cluster.register("a3", AGENT, resources="cpus:4;mem:64")
@@ -295,7 +295,7 @@ def test_an_acknowledgement_waits_for_an_agent_that_is_away() -> None:
     first = cluster.update("t", "TASK_RUNNING")
     cluster.call("s1", "ACKNOWLEDGE", **ids, uuid=base64.b64encode(first).decode())
     last = cluster.update("t", "TASK_FINISHED")
-    cluster.master.agent_disconnected("a1")
+    cluster.master.on_agent_disconnected("a1")
     cluster.clock.advance(80)
     assert AGENT in cluster.master.state.unreachable
     cluster.call("s1", "ACKNOWLEDGE", **ids, uuid=base64.b64encode(last).decode())
@@ -316,7 +316,7 @@ def test_metrics_of_the_registry_and_the_allocator() -> None:
     cluster.holds_writes = True
     cluster.register()
     cluster.register("a2", port=5052)
-    shown = asyncio.run(metrics_view(cluster.master.state))
+    shown = asyncio.run(collect_metrics(cluster.master.state))
     assert shown["registrar/queued_operations"] == 1
     assert shown["registrar/registry_size_bytes"] > 100
     cluster.write()
@@ -325,13 +325,13 @@ def test_metrics_of_the_registry_and_the_allocator() -> None:
     cluster.clock.advance(1)
     for offer in list(cluster.master.state.offers):
         cluster.call("s1", "DECLINE", offer_ids=[{"value": offer}], filters={"refuse_seconds": 60})
-    before = asyncio.run(metrics_view(cluster.master.state))
+    before = asyncio.run(collect_metrics(cluster.master.state))
     assert before["registrar/queued_operations"] == 0
     assert before["registrar/registry_size_bytes"] == sum(map(len, cluster.registry.values()))
     assert before["allocator/mesos/offer_filters/roles/*/active"] == 2
     assert before["allocator/mesos/allocation_run_latency_ms"] == 0
     cluster.pass_with_pongs(61, "a1", "a2")
-    after = asyncio.run(metrics_view(cluster.master.state))
+    after = asyncio.run(collect_metrics(cluster.master.state))
     assert after["allocator/mesos/offer_filters/roles/*/active"] == 0
     assert after["allocator/mesos/allocation_runs"] >= before["allocator/mesos/allocation_runs"] + 60
     assert after["allocator/mesos/allocation_run_ms/count"] == after["allocator/mesos/allocation_runs"]

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.master.views.agents import full_agent_view
-from mesosctl.runtime.master.views.metrics import metrics_view
+from mesosctl.runtime.master.views.agents import make_full_agent_view
+from mesosctl.runtime.master.views.metrics import collect_metrics
 from mesosctl.runtime.protocol.errors import Refusal
 from tests.unit.master.operations import DYNAMIC, operation, perform, resource
 from tests.unit.master_cluster import AGENT, FRAMEWORK, Cluster, task
@@ -70,8 +70,8 @@ def test_from_reservation_to_volume_and_back(cluster: Cluster) -> None:
     perform(cluster, "DESTROY", volumes=[volume(40)])
     perform(cluster, "UNRESERVE", resources=[disk(100)])
     assert checkpointed(cluster) == ""
-    assert cluster.master.state.agents[AGENT].total.reserved().scalar("disk") == 0
-    metrics = asyncio.run(metrics_view(cluster.master.state))
+    assert cluster.master.state.agents[AGENT].total.select_reserved().scalar("disk") == 0
+    metrics = asyncio.run(collect_metrics(cluster.master.state))
     assert (metrics["master/operations/total"], metrics["master/operations/reserve/finished"]) == (6, 1)
 
 
@@ -80,7 +80,7 @@ def test_offers_that_are_in_the_way_are_rescinded_and_filtered(cluster: Cluster)
     cluster.clock.advance(0)
     assert [event.type for event in cluster.take("s1")] == ["RESCIND", "OFFERS"]
     (offer,) = cluster.master.state.offers.values()
-    assert offer.resources.reserved("eng").scalar("disk") == 100
+    assert offer.resources.select_reserved("eng").scalar("disk") == 100
 
 
 def test_a_reservation_for_another_role_is_not_offered(cluster: Cluster) -> None:
@@ -120,7 +120,7 @@ def test_what_is_free_and_what_is_offered_serve_together(cluster: Cluster, kind:
     cluster.take("s1")
     perform(cluster, kind, resources=[reserved])
     assert [event.type for event in cluster.take("s1")] == ["RESCIND"]
-    left = cluster.master.state.agents[AGENT].total.reserved("eng").scalar("cpus")
+    left = cluster.master.state.agents[AGENT].total.select_reserved("eng").scalar("cpus")
     assert left == (2 if kind == "RESERVE" else 0)
 
 
@@ -128,7 +128,7 @@ def test_reservations_of_one_role_by_two_principals(cluster: Cluster) -> None:
     for principal in ("ops", "dev"):
         perform(cluster, "RESERVE", resources=[resource("cpus", 1, reservations=[DYNAMIC | {"principal": principal}])])
     cluster.clock.advance(6)
-    offered = cluster.master.state.offers[cluster.offer()].resources.reserved("eng").messages()
+    offered = cluster.master.state.offers[cluster.offer()].resources.select_reserved("eng").to_messages()
     found = {each.reservations[0].principal: each.scalar.value for each in offered if each.name == "cpus"}
     assert found == {"ops": 1, "dev": 1}
     perform(cluster, "UNRESERVE", resources=[resource("cpus", 1, reservations=[DYNAMIC])])
@@ -141,7 +141,7 @@ def test_reservations_with_labels(cluster: Cluster) -> None:
     labelled = resource("cpus", 1, reservations=[DYNAMIC | {"labels": labels}])
     perform(cluster, "RESERVE", resources=[labelled])
     cluster.clock.advance(6)
-    offered = cluster.master.state.offers[cluster.offer()].resources.reserved("eng").messages()
+    offered = cluster.master.state.offers[cluster.offer()].resources.select_reserved("eng").to_messages()
     assert [each.key for each in offered[0].reservations[0].labels.labels] == ["team", "empty"]
     status, _ = refusal(cluster, "UNRESERVE", resources=[resource("cpus", 1, reservations=[DYNAMIC])])
     assert status == 409
@@ -172,7 +172,7 @@ def test_agents_are_shown_with_their_volumes(cluster: Cluster) -> None:
     perform(cluster, "RESERVE", resources=[disk(100)])
     perform(cluster, "CREATE", volumes=[volume(60)])
     cluster.clock.advance(6)
-    view = full_agent_view(cluster.master.state.agents[AGENT])
+    view = make_full_agent_view(cluster.master.state.agents[AGENT])
 
     def parts(name: str) -> list[tuple[float, str | None]]:
         shown = view[name]["eng"] if name.startswith("reserved") else view[name]
@@ -201,7 +201,7 @@ def test_an_agent_that_goes_takes_its_reservations_along(cluster: Cluster) -> No
     assert (status, text) == (400, "No agent found with specified ID")
     cluster.clock.advance(6)
     (offer,) = cluster.master.state.offers.values()
-    assert (offer.agent_id, bool(offer.resources.reserved())) == (other.id, False)
+    assert (offer.agent_id, bool(offer.resources.select_reserved())) == (other.id, False)
 
 
 @pytest.mark.parametrize(
@@ -299,10 +299,10 @@ def test_a_shared_volume_serves_more_tasks_than_it_was_offered_to() -> None:
         uuid = cluster.update(name, "TASK_FINISHED")
         cluster.call("s1", "ACKNOWLEDGE", agent_id={"value": AGENT}, task_id={"value": name}, uuid=uuid)
     assert not framework.used
-    assert not cluster.master.state.allocator.allocated("eng") or framework.offers
+    assert not cluster.master.state.allocator.sum_allocated("eng") or framework.offers
     cluster.clock.advance(10)
     offered = cluster.master.state.offers[cluster.offer()].resources
-    assert [amount for _, amount in offered.shared().items()] == [1]
+    assert [amount for _, amount in offered.select_shared().items()] == [1]
     stray = task("d")
     stray["resources"].append(volume(60, "other", shared={}))
     launch(cluster, stray)
@@ -310,12 +310,12 @@ def test_a_shared_volume_serves_more_tasks_than_it_was_offered_to() -> None:
 
 
 def test_operations_that_did_not_reach_an_agent_are_repeated(cluster: Cluster) -> None:
-    cluster.master.agent_disconnected("a1")
+    cluster.master.on_agent_disconnected("a1")
     perform(cluster, "RESERVE", resources=[disk(100)])
     cluster.register("a2", AGENT)
     (message,) = cluster.messages(agent_protocol.Checkpoint, "a2")
     assert [each.scalar.value for each in message.resources] == [100]
-    assert cluster.master.state.agents[AGENT].total.reserved("eng").scalar("disk") == 100
+    assert cluster.master.state.agents[AGENT].total.select_reserved("eng").scalar("disk") == 100
 
 
 # Operation feedback.
@@ -353,9 +353,9 @@ def test_an_operation_status_is_repeated_until_acknowledged(cluster: Cluster) ->
     cluster.pass_with_pongs(1, "a1")
     assert status_of(cluster).uuid == status.uuid
     acknowledge(cluster, b"0" * 16)
-    assert cluster.master.operations.all()
+    assert cluster.master.operations.list_unacknowledged()
     acknowledge(cluster, status.uuid.value)
-    assert not cluster.master.operations.all()
+    assert not cluster.master.operations.list_unacknowledged()
     cluster.pass_with_pongs(100, "a1")
     assert not cluster.take("s1", "UPDATE_OPERATION_STATUS")
 

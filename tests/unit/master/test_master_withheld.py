@@ -26,7 +26,7 @@ VOLUME = RESERVED | {"disk": {"source": SOURCE, **MOUNTED}}
 @pytest.fixture
 def cluster() -> Cluster:
     cluster = Cluster()
-    resources = (*Resources.parse("cpus:2;mem:512;ports:[31000-31002]").messages(), msgspec.convert(DISK, Resource))
+    resources = (*Resources.parse("cpus:2;mem:512;ports:[31000-31002]").to_messages(), msgspec.convert(DISK, Resource))
     info = AgentInfo(hostname="localhost", resources=resources)
     cluster.master.register_agent("a1", "127.0.0.1", agent_protocol.Register(info, "1.11.0"))
     cluster.subscribe(roles=["eng"])
@@ -66,7 +66,7 @@ def test_offers_say_that_docker_is_down_and_return_at_once_when_it_is_back(clust
     cluster.send("a1", Pong(Withheld(containers=True)))
     marked = latest_offer()
     assert docker_down.marks_offer(marked)
-    assert Resources.of(marked.resources).scalar("cpus") == 2
+    assert Resources.from_messages(marked.resources).scalar("cpus") == 2
 
     cluster.call("s1", "DECLINE", offer_ids=[{"value": marked.id.value}], filters={"refuse_seconds": 3600})
     cluster.send("a1", Pong())

@@ -24,7 +24,7 @@ from mesosctl.runtime.protocol.scheduler import Call, Event
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.protocol.wire import WireMessage
 from mesosctl.runtime.resources import Resources
-from mesosctl.runtime.tls import tls
+from mesosctl.runtime.tls import load_server_tls
 from mesosctl.shared.logins import LoginEntry
 from tests.authority import Authority
 from tests.unit.master.web import Running, run
@@ -58,7 +58,7 @@ def told_agents(running: Running) -> list[agent_protocol.ToAgent]:
 
 def update(running: Running, framework_id: FrameworkID, status: TaskStatus) -> None:
     """An agent reports a status."""
-    running.server.master.agent_message(AGENT_STREAM, agent_protocol.StatusUpdate(framework_id, status))
+    running.server.master.handle_agent_message(AGENT_STREAM, agent_protocol.StatusUpdate(framework_id, status))
 
 
 def expected(message: Recorded) -> WireMessage:
@@ -132,7 +132,7 @@ def test_the_recorded_login(monkeypatch: pytest.MonkeyPatch) -> None:
     session = recorded("scheduler-1.11-cram-md5")
     challenges = [expected(each) for each in session if each.name == "AuthenticationStepMessage"]
     assert isinstance(challenges[0], messages.AuthenticationStepMessage)
-    monkeypatch.setattr(login, "challenge", lambda: challenges[0].data)
+    monkeypatch.setattr(login, "make_challenge", lambda: challenges[0].data)
 
     async def scenario(running: Running) -> None:
         state = running.server.master.state
@@ -327,7 +327,7 @@ def test_a_driver_that_missed_a_restart_of_its_master() -> None:
 
     async def scenario(running: Running) -> None:
         state = running.server.master.state
-        resources = Resources.parse(RESOURCES).messages()
+        resources = Resources.parse(RESOURCES).to_messages()
         info = AgentInfo(hostname="localhost", resources=resources, id=AgentID(AGENT))
         framework = FrameworkInfo(user="root", name="native", id=FrameworkID(FRAMEWORK), failover_timeout=60.0)
         register = agent_protocol.Register(info, "1.11.0", (task_of("t"),), frameworks=(framework,))
@@ -435,7 +435,7 @@ def test_messages_between_framework_and_executor() -> None:
                 lambda: [each for each in told if isinstance(each, agent_protocol.SchedulerMessage)] == wanted
             )
             message = agent_protocol.ExecutorMessage(framework_id, executor_id, b"back")
-            running.server.master.agent_message(AGENT_STREAM, message)
+            running.server.master.handle_agent_message(AGENT_STREAM, message)
             heard = await driver.take(messages.ExecutorToFrameworkMessage)
             assert heard == messages.ExecutorToFrameworkMessage(agent_id, framework_id, executor_id, b"back")
 
@@ -502,7 +502,7 @@ def test_a_driver_that_uses_tls(tmp_path: Path) -> None:
     certificate, key = authority.certificate("localhost", "127.0.0.1")
     files = {"CERT_FILE": certificate, "KEY_FILE": key, "CA_FILE": authority.file}
     switches = dict.fromkeys(("ENABLED", "VERIFY_SERVER_CERT", "VERIFY_IPADD"), "true")
-    secure = tls({f"LIBPROCESS_SSL_{name}": str(value) for name, value in {**files, **switches}.items()})
+    secure = load_server_tls({f"LIBPROCESS_SSL_{name}": str(value) for name, value in {**files, **switches}.items()})
 
     async def scenario(running: Running) -> None:
         await running.register()
@@ -574,7 +574,7 @@ def test_a_refused_framework_over_http_leaves_a_line_too(caplog: pytest.LogCaptu
 def test_what_is_not_a_message(lines: str, problem: str, caplog: pytest.LogCaptureFixture) -> None:
     async def scenario(running: Running) -> None:
         reader, writer = await asyncio.open_connection("127.0.0.1", port(running))
-        good = link.request("master", "s@127.0.0.1:1", "mesos.internal.Good", b"")
+        good = link.encode_request("master", "s@127.0.0.1:1", "mesos.internal.Good", b"")
         writer.write(good + f"POST /master/mesos.scheduler.Call HTTP/1.1\r\n{lines}\r\n\r\n".encode())
         assert b"HTTP/1.1 400 " in await reader.read()
         writer.close()
@@ -587,12 +587,12 @@ def test_what_is_not_a_message(lines: str, problem: str, caplog: pytest.LogCaptu
 def test_a_message_in_pieces_and_two_at_once(caplog: pytest.LogCaptureFixture) -> None:
     async def scenario(running: Running) -> None:
         reader, writer = await asyncio.open_connection("127.0.0.1", port(running))
-        one = link.request("master", "s@127.0.0.1:1", "mesos.internal.One", b"body\r\n\r\n")
+        one = link.encode_request("master", "s@127.0.0.1:1", "mesos.internal.One", b"body\r\n\r\n")
         for number in one:
             writer.write(bytes([number]))
             await writer.drain()
             await asyncio.sleep(0)
-        empty = link.request("master", "s@127.0.0.1:1", "mesos.internal.Empty", b"")
+        empty = link.encode_request("master", "s@127.0.0.1:1", "mesos.internal.Empty", b"")
         writer.write(empty + one)
         await eventually_async(lambda: caplog.text.count("Ignoring mesos.internal.One") == 2)
         assert caplog.text.count("Ignoring mesos.internal.Empty") == 1

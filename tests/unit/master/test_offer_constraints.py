@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.runtime.master.allocator import compiled
+from mesosctl.runtime.master.allocator import compile_constraints
 from mesosctl.runtime.master.allocator.constraints import excludes
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.errors import Refusal
@@ -39,12 +39,12 @@ AGENT = msgspec.convert(
 )
 def test_an_invalid_or_large_expression_is_refused(expression: str, problem: str) -> None:
     with pytest.raises(ValueError, match=re.escape(problem)):
-        compiled(constraints([constraint("rack", "text_matches", expression)]), 100)
+        compile_constraints(constraints([constraint("rack", "text_matches", expression)]), 100)
 
 
 @pytest.mark.parametrize("predicate", ["text_matches", "text_not_matches"])
 def test_a_match_that_runs_out_of_time_excludes_the_agent(predicate: str) -> None:
-    slow = compiled(constraints([constraint("HOSTNAME", predicate, "(a|aa)+$")]), 100)
+    slow = compile_constraints(constraints([constraint("HOSTNAME", predicate, "(a|aa)+$")]), 100)
     assert excludes(slow, "r", AgentInfo(hostname="a" * 60 + "b"))
 
 
@@ -82,7 +82,7 @@ def constraints(*groups: list[dict[str, Any]], role: str = "r") -> OfferConstrai
     ],
 )
 def test_what_holds_for_an_agent(wanted: dict[str, Any], holds: bool) -> None:
-    found = compiled(constraints([wanted]), 100)
+    found = compile_constraints(constraints([wanted]), 100)
     assert excludes(found, "r", AGENT) is not holds
     assert not excludes(found, "other", AGENT)
 
@@ -91,13 +91,13 @@ def test_of_two_attributes_with_one_name_the_first_counts() -> None:
     twice = msgspec.structs.replace(
         AGENT, attributes=(*AGENT.attributes, msgspec.structs.replace(AGENT.attributes[1], name="rack"))
     )
-    assert excludes(compiled(constraints([constraint("rack", "text_equals", "r2")]), 100), "r", twice)
+    assert excludes(compile_constraints(constraints([constraint("rack", "text_equals", "r2")]), 100), "r", twice)
 
 
 def test_all_of_a_group_any_of_the_groups() -> None:
     yes, no = constraint("rack", "exists"), constraint("nope", "exists")
-    assert excludes(compiled(constraints([yes, no]), 100), "r", AGENT)
-    assert not excludes(compiled(constraints([no], [yes]), 100), "r", AGENT)
+    assert excludes(compile_constraints(constraints([yes, no]), 100), "r", AGENT)
+    assert not excludes(compile_constraints(constraints([no], [yes]), 100), "r", AGENT)
 
 
 @pytest.mark.parametrize(
@@ -114,7 +114,7 @@ def test_all_of_a_group_any_of_the_groups() -> None:
 )
 def test_constraints_that_are_refused(bad: OfferConstraints, problem: str) -> None:
     with pytest.raises(ValueError, match=re.escape(problem)):
-        compiled(bad, 100)
+        compile_constraints(bad, 100)
 
 
 def subscribe(cluster: Cluster, wanted: OfferConstraints) -> None:

@@ -10,7 +10,7 @@ import pytest
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.http import pieces
 from mesosctl.runtime.master.actions import Change
-from mesosctl.runtime.master.operator.subscribers import event_of
+from mesosctl.runtime.master.operator.subscribers import make_change_event
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.master import Event
 from mesosctl.runtime.protocol.recordio import RecordDecoder
@@ -29,7 +29,7 @@ def test_the_events_of_a_recorded_session() -> None:
     session, seen = Session(), list[Any]()
 
     def changed(change: Change) -> None:
-        seen.append(json.loads(encode(event_of(change))))
+        seen.append(json.loads(encode(make_change_event(change))))
 
     for name, exchange in CALLS.items():
         if name == FIRST:
@@ -69,7 +69,7 @@ async def events(running: Running, media: MediaType, until: str) -> list[Event]:
             assert chunk
             found += [decode(Event, record, media) for record in records.feed(chunk)]
             if found[-1].type == "FRAMEWORK_ADDED":
-                running.server.master.agent_message("agent", agent_protocol.Unregister())
+                running.server.master.handle_agent_message("agent", agent_protocol.Unregister())
     return found
 
 
@@ -106,7 +106,7 @@ def test_changes_during_the_first_event_follow_it(media: MediaType, monkeypatch:
         async with running.session.post(
             running.url + "/api/v1", headers=headers, data=b'{"type": "SUBSCRIBE"}'
         ) as answer:
-            running.server.master.agent_message("agent", agent_protocol.Unregister())
+            running.server.master.handle_agent_message("agent", agent_protocol.Unregister())
             records, found = RecordDecoder(), list[Event]()
             while len(found) < 3:
                 chunk, _ = await answer.content.readchunk()

@@ -20,18 +20,18 @@ from mesosctl.runtime.container_info import limit_of
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import IgnoredFlag
 from mesosctl.runtime.flags.master import MasterFlags
-from mesosctl.runtime.master.operator.messages import executor_message
+from mesosctl.runtime.master.operator.messages import build_executor_message
 from mesosctl.runtime.master.records import MasterExecutor
-from mesosctl.runtime.master.validation.tasks import _problem_of_command
-from mesosctl.runtime.master.views.tasks import executor_view
+from mesosctl.runtime.master.validation.tasks import _validate_command
+from mesosctl.runtime.master.views.tasks import make_executor_view
 from mesosctl.runtime.protocol.basics import FrameworkID
 from mesosctl.runtime.protocol.codec import decode, encode
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState
 from mesosctl.runtime.protocol.wire import WireMessage, fields
 from mesosctl.runtime.resources import Resources
-from mesosctl.runtime.task_fields import FIELDS, Place, Support, place_of, refused_field
-from mesosctl.runtime.views import task_message, task_view
+from mesosctl.runtime.task_fields import FIELDS, Place, Support, describe_unsupported_field, place_of
+from mesosctl.runtime.views import make_task_message, task_view
 from mesosctl.settings.flag_values import ISOLATORS
 
 Json = dict[str, Any]
@@ -96,17 +96,19 @@ def test_the_table_has_every_field_at_every_depth() -> None:
 )
 def test_what_cannot_be_honoured_is_refused_by_name(container: Json, field: str | None) -> None:
     info = task(container={"type": "MESOS"} | container)
-    problem = refused_field(info, place_of(info.container), "TaskInfo")
+    problem = describe_unsupported_field(info, place_of(info.container), "TaskInfo")
     assert (problem and problem.partition(" is not supported: ")[0]) == (field and f"'TaskInfo.container.{field}'")
 
 
 def test_a_container_of_a_pod_cannot_have_an_image() -> None:
-    assert "'TaskInfo.container.mesos.image'" in (refused_field(task(container=IMAGE), Place.POD, "TaskInfo") or "")
+    assert "'TaskInfo.container.mesos.image'" in (
+        describe_unsupported_field(task(container=IMAGE), Place.POD, "TaskInfo") or ""
+    )
 
 
 def test_a_reference_to_a_secret_is_refused_with_the_name_of_its_variable() -> None:
     info = task(command={"environment": {"variables": [{"name": "PW", "type": "SECRET", "secret": REFERENCE}]}})
-    assert "variables[PW].secret.reference'" in (refused_field(info, Place.HOST, "TaskInfo") or "")
+    assert "variables[PW].secret.reference'" in (describe_unsupported_field(info, Place.HOST, "TaskInfo") or "")
 
 
 @pytest.mark.parametrize(
@@ -122,7 +124,7 @@ def test_a_reference_to_a_secret_is_refused_with_the_name_of_its_variable() -> N
 )
 def test_an_unusable_variable_is_named(variable: Json, problem: str) -> None:
     command = decode(CommandInfo, json.dumps({"environment": {"variables": [variable]}}).encode())
-    assert problem in (_problem_of_command(command) or "")
+    assert problem in (_validate_command(command) or "")
 
 
 def test_an_infinite_limit_survives_json() -> None:
@@ -147,9 +149,9 @@ def test_secrets_and_logins_are_removed_at_every_depth() -> None:
     executor, state = MasterExecutor(info.executor, "f", "a", Resources()), TaskState.TASK_RUNNING
     views = (
         task_view(info, "f", None, state, Resources(), ()),
-        task_message(info, FrameworkID("f"), None, state, (), (), None),
-        executor_view(executor),
-        executor_message(executor),
+        make_task_message(info, FrameworkID("f"), None, state, (), (), None),
+        make_executor_view(executor),
+        build_executor_message(executor),
     )
     shown = msgspec.json.encode(views).decode()
     assert [text for text in ("hunter2", "aHVudGVyMg") if text in shown] == []

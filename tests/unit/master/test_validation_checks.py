@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from mesosctl.runtime.master.validation.checks import problem_of_check, problem_of_health_check
+from mesosctl.runtime.master.validation.checks import validate_check, validate_health_check
 from mesosctl.runtime.protocol.codec import decode
 from mesosctl.runtime.protocol.tasks import CheckInfo, HealthCheck
 
@@ -35,7 +35,7 @@ Json = dict[str, Any]
     ],
 )
 def test_checks(check: Json, problem: str | None) -> None:
-    assert problem_of_check(message(CheckInfo, check)) == problem
+    assert validate_check(message(CheckInfo, check)) == problem
 
 
 @pytest.mark.parametrize(
@@ -59,7 +59,7 @@ def test_checks(check: Json, problem: str | None) -> None:
     ],
 )
 def test_health_checks(check: Json, problem: str | None) -> None:
-    assert problem_of_health_check(message(HealthCheck, check)) == problem
+    assert validate_health_check(message(HealthCheck, check)) == problem
 
 
 def message(kind: Any, fields: Json) -> Any:

@@ -17,7 +17,7 @@ from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.runtime.http.credentials import Secrets
 from mesosctl.runtime.http.logins import Logins
-from mesosctl.runtime.http.server import application, serve
+from mesosctl.runtime.http.server import create_application, serve
 from mesosctl.runtime.libprocess.dialer import Dialer
 from mesosctl.runtime.master import endpoints
 from mesosctl.runtime.master.drivers.receiver import Drivers
@@ -50,7 +50,7 @@ class Running:
 
     async def register(self) -> None:
         """An agent that says nothing more."""
-        info = AgentInfo(hostname="localhost", resources=Resources.parse(RESOURCES).messages())
+        info = AgentInfo(hostname="localhost", resources=Resources.parse(RESOURCES).to_messages())
         self.server.master.register_agent("agent", "127.0.0.1", agent_protocol.Register(info, "1.11.0"))
 
     @asynccontextmanager
@@ -101,7 +101,7 @@ def run(
         )
         server = Server(MasterOptions(info=info))
         given, _ = load(MasterFlags, ["--ip=127.0.0.1", "--work_dir=/var/lib/mesos", *flags], {})
-        routes = [*server.routes(), *endpoints.routes(server, given.shown())]
+        routes = [*server.routes(), *endpoints.build_routes(server, given.format_values())]
         dialer = Dialer(tls=secure.client if secure else None)
         drivers = Drivers(
             server,
@@ -111,7 +111,7 @@ def run(
             requires_login=credentials is not None,
             is_alone=True,
         )
-        runner = await serve(application("/master", routes), "127.0.0.1", 0, secure, drivers.receive)
+        runner = await serve(create_application("/master", routes), "127.0.0.1", 0, secure, drivers.receive)
         server.master.start()
         try:
             async with aiohttp.ClientSession(skip_auto_headers=PLAIN) as session:

@@ -26,7 +26,7 @@ def instance(
     app: str, agent: str, *, volume: bool = False, text: str = "", task: str = "", volume_id: str = ""
 ) -> bytes:
     volumes = (VolumeRecord("data", volume_id),) if volume_id else ()
-    return records.write(
+    return records.encode_value(
         StoredInstance(
             app=(app, "v1"),
             since=1.0,

@@ -70,7 +70,7 @@ class BackedUpCluster(MovingCluster):
 
     def lose(self, host):
         self.power_off(host)
-        for task_id in [id for id in self.tasks if self.site.marathon.instance_of(id).agent.host == host]:
+        for task_id in [id for id in self.tasks if self.site.marathon.find_instance(id).agent.host == host]:
             del self.tasks[task_id]
             self.site.status(task_id, TaskState.TASK_UNREACHABLE)
 

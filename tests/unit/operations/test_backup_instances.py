@@ -51,7 +51,7 @@ def on(host: str, **changes: Any) -> StoredInstance:
 
 
 def state(instance: StoredInstance | None) -> Data:
-    stored = {f"{records.INSTANCE}db.1": records.write(instance)} if instance else {}
+    stored = {f"{records.INSTANCE}db.1": records.encode_value(instance)} if instance else {}
     return cluster(("agent-h1", "agent-h2"), {}, {records.FRAMEWORK: b'"F1"', **stored})
 
 
@@ -62,7 +62,9 @@ def restored(
     on_agents = trees.OnAgents(volumes=frozenset(f"on-{host}" for host in live), asked=frozenset({"h1", "h2"}))
     filling = instances.Filling(reason=REASON, saved={"db.1"} if saved else (), replaced={"db.1"} if asked else ())
     nodes = trees.marathon(instances.fitted(state(then), state(now), on_agents, filling), state(now), on_agents)
-    return next((records.read(node.data, StoredInstance) for path, node in nodes.items() if "db.1" in path), None)
+    return next(
+        (records.decode_value(node.data, StoredInstance) for path, node in nodes.items() if "db.1" in path), None
+    )
 
 
 @pytest.mark.parametrize(

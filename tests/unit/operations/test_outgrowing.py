@@ -10,7 +10,7 @@ from mesosctl.operations.backup import instances, trees
 from mesosctl.operations.backup.contents import Data, SavedVolume, Znode
 from mesosctl.operations.recovery import outgrowing
 from mesosctl.runtime.marathon.core.secrets import SecretStore, UnavailableSecretError
-from mesosctl.runtime.marathon.store.records import write
+from mesosctl.runtime.marathon.store.records import encode_value
 from mesosctl.shared.marathon_model import parse_app, parse_pod
 
 INVENTORY = """\
@@ -42,7 +42,9 @@ def cluster(tmp_path):
 
 
 def nodes(values):
-    return {trees.REGISTRY: Znode()} | {f"/registry/0/{quote(key, '')}": Znode(write(values[key])) for key in values}
+    return {trees.REGISTRY: Znode()} | {
+        f"/registry/0/{quote(key, '')}": Znode(encode_value(values[key])) for key in values
+    }
 
 
 def app(**fields):

@@ -147,7 +147,7 @@ def diagnosis(hosts):
 
 
 def test_the_framework_id_is_looked_for_where_marathon_keeps_it():
-    assert ZooKeeperStorage(Mock(), "")._node("framework") == disasters.FRAMEWORK_NODE
+    assert ZooKeeperStorage(Mock(), "")._get_node_path("framework") == disasters.FRAMEWORK_NODE
 
 
 @pytest.mark.parametrize("line", ["start-cluster", "plan", "bootstrap -y"])

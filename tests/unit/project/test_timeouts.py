@@ -23,10 +23,10 @@ PAGE = (ROOT / "docs" / "reference" / "timeouts.md").read_text()
 PACE = re.compile(r"POLL|RETRY|PAUSE|INTERVAL|BACKOFF|SWEEP|WATCH|CHECK|TICK|ASK|BATCH|HEARTBEAT|RECONNECT|REREAD")
 """Constants that say how often work is repeated. Nothing ends with them."""
 OTHER_PACES = {
-    "agent/collector": {"LOOK", "FULL"},
+    "agent/collector": {"FULL"},
     "agent/containerizer/docker": {"CLEAN_UP"},
     "agent/containerizer/mesos": {"CLEAN_UP"},
-    "agent/journal": {"LATER"},
+    "agent/journal": {"WRITE_DELAY"},
     "clock": {"TURN"},
     "coordination/session": {"ATTEMPTS_PER_TIMEOUT"},
     "docker/container": {"MEMORY"},

@@ -115,8 +115,8 @@ class RecordedSession(Session):
         kinds = AgentInfo.Capability.Type
         info = AgentInfo(
             hostname="localhost",
-            resources=Resources.parse(RESOURCES).messages(),
-            attributes=host.attributes(ATTRIBUTES),
+            resources=Resources.parse(RESOURCES).to_messages(),
+            attributes=host.parse_attributes(ATTRIBUTES),
             checkpoint=True,
         )
         capabilities = tuple(AgentInfo.Capability(kinds[name]) for name in CAPABILITIES)
@@ -137,7 +137,10 @@ def play_master(session: Session, asked: list[Recorded], log_dir: Path) -> dict[
     server: Any = SimpleNamespace(master=session.cluster.master)
 
     async def run() -> dict[str, Answer]:
-        routes = [web.post("/api/v1/scheduler", not_asked), *master_endpoints.routes(server, flags.shown())]
+        routes = [
+            web.post("/api/v1/scheduler", not_asked),
+            *master_endpoints.build_routes(server, flags.format_values()),
+        ]
         return await ask(routes, "/master", asked, {"/var/log/mesos": str(log_dir)}, lambda: clock.advance(0))
 
     return asyncio.run(run())
@@ -152,8 +155,8 @@ class RecordedAgent(Bench):
         self.agent.info = AgentInfo(
             hostname="localhost",
             id=AgentID(AGENT),
-            resources=Resources.parse(RESOURCES).messages(),
-            attributes=host.attributes(ATTRIBUTES),
+            resources=Resources.parse(RESOURCES).to_messages(),
+            attributes=host.parse_attributes(ATTRIBUTES),
         )
         self.agent.master = MASTER_INFO
         self.agent.registry.agent_id = AgentID(AGENT)
@@ -162,14 +165,14 @@ class RecordedAgent(Bench):
         task = {**launch["task_infos"][0]}
         task["resources"] = [{**each, "role": None} for each in task["resources"]]
         self.run(msgspec.convert(task, TaskInfo))
-        self.agent.subscribed(*self.found(), Call.Subscribe())
+        self.agent.on_executor_subscribed(*self.found(), Call.Subscribe())
         self.tell(TaskState.TASK_STARTING)
         self.tell(TaskState.TASK_RUNNING)
 
     def tell(self, state: TaskState) -> None:
         source = TaskStatus.Source.SOURCE_EXECUTOR
         status = TaskStatus(task_id=TaskID("task-long"), state=state, uuid=os.urandom(16), source=source)
-        self.agent.update(*self.found(), status)
+        self.agent.handle_status_update(*self.found(), status)
 
     def end(self) -> None:
         """The task ends, its end is acknowledged, its container is gone."""
@@ -180,9 +183,9 @@ class RecordedAgent(Bench):
             for update in updates:
                 assert update.status.uuid
                 acknowledge = agent_protocol.Acknowledge(update.framework_id, update.status.task_id, update.status.uuid)
-                self.agent.from_master(acknowledge)
+                self.agent.handle_master_message(acknowledge)
         renamed = msgspec.structs.replace(self.framework, name="golden-fw-renamed")
-        self.agent.from_master(agent_protocol.UpdateFramework(renamed))
+        self.agent.handle_master_message(agent_protocol.UpdateFramework(renamed))
         self.agent.container_exited(self.launched[0].container_id, 0)
 
     def found(self) -> Any:
@@ -197,7 +200,7 @@ class RecordedAgent(Bench):
         self.launched.append(executor)
         self.agent.container_launched(executor.container_id, os.getpid())
 
-    def sandbox(self, agent_id: AgentID, framework_id: str, executor_id: str, container_id: str) -> str:
+    def get_sandbox_path(self, agent_id: AgentID, framework_id: str, executor_id: str, container_id: str) -> str:
         below = f"slaves/{agent_id.value}/frameworks/{framework_id}/executors/{executor_id}/runs/{container_id}"
         return str(self.work_dir / below)
 
@@ -220,7 +223,7 @@ def play_agent(asked: list[Recorded], directory: Path, *, ended: bool = False) -
 
     async def run() -> dict[str, Answer]:
         volumes = VolumeKeeper("/w", 0.0, bench.clock.now)
-        routes = agent_endpoints.routes(bench.agent, api, nested, volumes, flags, address, bench.clock, usage)
+        routes = agent_endpoints.make_routes(bench.agent, api, nested, volumes, flags, address, bench.clock, usage)
         return await ask(routes, PREFIX, asked, replaced)
 
     return asyncio.run(run())

@@ -15,11 +15,11 @@ from mesosctl.runtime.resources import (
     Form,
     Resources,
     ResourcesError,
-    apply,
+    apply_conversions,
     check_role,
-    conversions,
-    counts,
-    summary,
+    count_resources,
+    list_conversions,
+    summarize_resources,
 )
 from mesosctl.runtime.resources.amounts import Ranges
 
@@ -27,7 +27,7 @@ parse = Resources.parse
 
 
 def of(*entries: dict[str, object]) -> Resources:
-    return Resources.of(decode(Resource, msgspec.json.encode(entry)) for entry in entries)
+    return Resources.from_messages(decode(Resource, msgspec.json.encode(entry)) for entry in entries)
 
 
 def scalar(name: str, value: float, **more: object) -> dict[str, object]:
@@ -173,7 +173,7 @@ def test_invalid_resources_are_refused(entry: dict[str, object], message: str) -
 def test_an_infinite_amount_is_refused() -> None:
     endless = Resource(name="cpus", type=Value.Type.SCALAR, scalar=Value.Scalar(float("inf")))
     with pytest.raises(ResourcesError, match="Invalid scalar resource"):
-        Resources.of([endless])
+        Resources.from_messages([endless])
 
 
 @pytest.mark.parametrize(
@@ -218,12 +218,12 @@ def points(ranges: Ranges) -> set[int]:
 
 @given(bounds, bounds)
 def test_ranges_are_sets_of_numbers(left: list[tuple[int, int]], right: list[tuple[int, int]]) -> None:
-    a, b = Ranges.of(left), Ranges.of(right)
+    a, b = Ranges.from_bounds(left), Ranges.from_bounds(right)
     assert points(a + b) == points(a) | points(b)
     assert points(a - b) == points(a) - points(b)
     assert (a >= b) == (points(a) >= points(b))
     assert len(a) == len(points(a))
-    assert a == Ranges.of((point, point) for point in points(a))
+    assert a == Ranges.from_bounds((point, point) for point in points(a))
 
 
 some = st.builds(
@@ -253,8 +253,8 @@ def test_a_sum_holds_its_parts_and_gives_them_back(a: Resources, b: Resources) -
 @given(some)
 def test_every_form_reads_back(resources: Resources) -> None:
     for form in Form:
-        assert Resources.of(resources.messages(form)) == resources
-        assert Resources.of(resources.allocated_to("x").messages(form)).unallocated() == resources
+        assert Resources.from_messages(resources.to_messages(form)) == resources
+        assert Resources.from_messages(resources.allocated_to("x").to_messages(form)).to_unallocated() == resources
 
 
 # Kinds.
@@ -353,25 +353,25 @@ def test_a_reservation_before_and_after_refinement() -> None:
     dynamic = Resource.ReservationInfo(
         type=Resource.ReservationInfo.Type.DYNAMIC, role="a", principal="p", labels=labels
     )
-    (refined,) = Resources.of([old]).messages()
+    (refined,) = Resources.from_messages([old]).to_messages()
     assert (refined.role, refined.reservation, refined.reservations) == (None, None, (dynamic,))
-    assert Resources.of([refined]).messages(Form.SIMPLE) == (old,)
-    (both,) = Resources.of([old]).messages(Form.ENDPOINT)
+    assert Resources.from_messages([refined]).to_messages(Form.SIMPLE) == (old,)
+    (both,) = Resources.from_messages([old]).to_messages(Form.ENDPOINT)
     assert (both.role, both.reservation, both.reservations) == ("a", old.reservation, (dynamic,))
 
 
 def test_unreserved_has_the_role_that_mesos_writes() -> None:
     cpus = parse("cpus:1")
-    assert [cpus.messages(form)[0].role for form in (Form.REFINED, Form.SIMPLE, Form.ENDPOINT)] == [None, "*", "*"]
+    assert [cpus.to_messages(form)[0].role for form in (Form.REFINED, Form.SIMPLE, Form.ENDPOINT)] == [None, "*", "*"]
 
 
 def test_a_refined_reservation_has_no_simple_form() -> None:
     stack = [{"type": "STATIC", "role": "a"}, {"type": "DYNAMIC", "role": "a/b"}]
     refined = of(scalar("cpus", 1, reservations=stack))
-    (both,) = refined.messages(Form.ENDPOINT)
+    (both,) = refined.to_messages(Form.ENDPOINT)
     assert (both.role, both.reservation, len(both.reservations)) == (None, None, 2)
     with pytest.raises(ResourcesError):
-        refined.messages(Form.SIMPLE)
+        refined.to_messages(Form.SIMPLE)
 
 
 # Parts and sums.
@@ -379,28 +379,28 @@ def test_a_refined_reservation_has_no_simple_form() -> None:
 
 def test_parts() -> None:
     all_of_it = parse("cpus:4;mem(a):5;disk(a/b):6;ports:[1-10]") + of(volume(3))
-    assert {role: str(part.unallocated().to_unreserved()) for role, part in all_of_it.reservations().items()} == {
+    assert {role: str(part.to_unallocated().to_unreserved()) for role, part in all_of_it.reservations().items()} == {
         "a": "mem:5",
         "a/b": "disk:6",
         "db": "disk[v1:data]:3",
     }
-    assert all_of_it.reserved("a").names() == ("mem",)
-    assert all_of_it.unreserved().names() == ("cpus", "ports")
-    assert all_of_it.checkpointed() == all_of_it.persistent_volumes() == of(volume(3))
+    assert all_of_it.select_reserved("a").names() == ("mem",)
+    assert all_of_it.select_unreserved().names() == ("cpus", "ports")
+    assert all_of_it.select_checkpointed() == all_of_it.persistent_volumes() == of(volume(3))
     assert all_of_it.scalar("disk") == 9
     assert str(all_of_it.ranges("ports")) == "[1-10]"
-    assert counts(all_of_it) == {"cpus": 4, "mem": 5, "disk": 9, "ports": 10}
+    assert count_resources(all_of_it) == {"cpus": 4, "mem": 5, "disk": 9, "ports": 10}
 
 
 def test_the_summary_of_the_older_endpoints() -> None:
-    assert summary(parse("cpus:2;mem:23081;disk:252899;ports:[31000-32000]")) == {
+    assert summarize_resources(parse("cpus:2;mem:23081;disk:252899;ports:[31000-32000]")) == {
         "disk": 252899.0,
         "mem": 23081.0,
         "gpus": 0.0,
         "cpus": 2.0,
         "ports": "[31000-32000]",
     }
-    assert summary(of(scalar("cpus", 1, revocable={})))["cpus_revocable"] == 1.0
+    assert summarize_resources(of(scalar("cpus", 1, revocable={})))["cpus_revocable"] == 1.0
 
 
 # Operations.
@@ -425,45 +425,49 @@ DYNAMIC = {"role": "db", "reservation": {}}
     ],
 )
 def test_operations_convert(before: str, done: Offer.Operation, after: str) -> None:
-    assert str(apply(parse(before), conversions(done))) == after
+    assert str(apply_conversions(parse(before), list_conversions(done))) == after
 
 
 def test_a_reservation_can_be_refined_and_removed() -> None:
     stack = [{"type": "STATIC", "role": "db"}, {"type": "DYNAMIC", "role": "db/x"}]
     refined = scalar("disk", 4, reservations=stack)
     before = parse("disk(db):10")
-    after = apply(before, conversions(operation("RESERVE", resources=[refined])))
+    after = apply_conversions(before, list_conversions(operation("RESERVE", resources=[refined])))
     assert after == parse("disk(db):6") + of(refined)
-    assert apply(after, conversions(operation("UNRESERVE", resources=[refined]))) == before
+    assert apply_conversions(after, list_conversions(operation("UNRESERVE", resources=[refined]))) == before
 
 
 def test_a_volume_is_made_grown_shrunk_and_destroyed() -> None:
     space = of(scalar("disk", 10, **DYNAMIC))
-    made = apply(space, conversions(operation("CREATE", volumes=[volume(4)])))
+    made = apply_conversions(space, list_conversions(operation("CREATE", volumes=[volume(4)])))
     assert made == of(scalar("disk", 6, **DYNAMIC), volume(4))
-    grown = apply(made, conversions(operation("GROW_VOLUME", volume=volume(4), addition=scalar("disk", 2, **DYNAMIC))))
+    grown = apply_conversions(
+        made, list_conversions(operation("GROW_VOLUME", volume=volume(4), addition=scalar("disk", 2, **DYNAMIC)))
+    )
     assert grown == of(scalar("disk", 4, **DYNAMIC), volume(6))
-    shrunk = apply(grown, conversions(operation("SHRINK_VOLUME", volume=volume(6), subtract={"value": 5})))
+    shrunk = apply_conversions(
+        grown, list_conversions(operation("SHRINK_VOLUME", volume=volume(6), subtract={"value": 5}))
+    )
     assert shrunk == of(scalar("disk", 9, **DYNAMIC), volume(1))
-    assert apply(shrunk, conversions(operation("DESTROY", volumes=[volume(1)]))) == space
+    assert apply_conversions(shrunk, list_conversions(operation("DESTROY", volumes=[volume(1)]))) == space
 
 
 def test_a_mount_becomes_a_volume_as_a_whole() -> None:
     source = {"source": {"type": "MOUNT", "mount": {"root": "/m"}}}
     mount = scalar("disk", 10, disk=source, **DYNAMIC)
     made = {**mount, "disk": {**source, "persistence": {"id": "x"}}}
-    assert apply(of(mount), conversions(operation("CREATE", volumes=[made]))) == of(made)
+    assert apply_conversions(of(mount), list_conversions(operation("CREATE", volumes=[made]))) == of(made)
     half = {**made, "scalar": {"value": 5}}
     with pytest.raises(ResourcesError, match="does not contain"):
-        apply(of(mount), conversions(operation("CREATE", volumes=[half])))
+        apply_conversions(of(mount), list_conversions(operation("CREATE", volumes=[half])))
 
 
 def test_a_shared_volume_is_destroyed_with_its_last_copy_only() -> None:
     shared = volume(4, shared={})
-    destroy = conversions(operation("DESTROY", volumes=[shared]))
-    assert apply(of(shared), destroy) == of(scalar("disk", 4, **DYNAMIC))
+    destroy = list_conversions(operation("DESTROY", volumes=[shared]))
+    assert apply_conversions(of(shared), destroy) == of(scalar("disk", 4, **DYNAMIC))
     with pytest.raises(ResourcesError, match="cannot be removed due to additional shared copies"):
-        apply(of(shared) + of(shared), destroy)
+        apply_conversions(of(shared) + of(shared), destroy)
 
 
 @pytest.mark.parametrize(
@@ -489,11 +493,13 @@ def test_a_shared_volume_is_destroyed_with_its_last_copy_only() -> None:
 )
 def test_malformed_operations_are_refused(done: Offer.Operation, message: str) -> None:
     with pytest.raises(ResourcesError) as caught:
-        conversions(done)
+        list_conversions(done)
     assert str(caught.value) == message
 
 
 def test_an_operation_on_what_is_not_there_is_refused() -> None:
     with pytest.raises(ResourcesError) as caught:
-        apply(parse("disk:3"), conversions(operation("RESERVE", resources=[scalar("disk", 4, **DYNAMIC)])))
+        apply_conversions(
+            parse("disk:3"), list_conversions(operation("RESERVE", resources=[scalar("disk", 4, **DYNAMIC)]))
+        )
     assert str(caught.value) == "disk:3 does not contain disk:4"

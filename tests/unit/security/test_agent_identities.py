@@ -181,7 +181,11 @@ def connects(server: dict[str, str], client: ssl.SSLContext, name: str) -> bool:
     near, far = socket.socketpair()
 
     def serve() -> None:
-        with suppress(OSError), far, tls.tls(server).server.wrap_socket(far, server_side=True) as connection:
+        with (
+            suppress(OSError),
+            far,
+            tls.load_server_tls(server).server.wrap_socket(far, server_side=True) as connection,
+        ):
             connection.sendall(b"hello")
 
     thread = threading.Thread(target=serve)
@@ -199,14 +203,14 @@ def test_an_agents_certificate_passes_only_as_that_agent(declare, tmp_path):
     cluster = declare("browser_hosts: [marathon.example.com]\n")
     master, agent = (written(cluster, host, tmp_path) for host in ("m1", "a1"))
     names = ("a1", "192.0.2.2", "m1", "192.0.2.1", "marathon.example.com", "localhost", "127.0.0.1")
-    assert [name for name in names if connects(agent, tls.client(master).context, name)] == ["a1", "192.0.2.2"]
+    assert [name for name in names if connects(agent, tls.load_client_tls(master).context, name)] == ["a1", "192.0.2.2"]
     peer = {**master, "LIBPROCESS_SSL_REQUIRE_CLIENT_CERT": "true"}
-    assert [connects(peer, tls.client(each).context, "m1") for each in (master, agent)] == [True, False]
+    assert [connects(peer, tls.load_client_tls(each).context, "m1") for each in (master, agent)] == [True, False]
 
 
 def test_running_programs_refuse_the_certificate_of_a_removed_host(declare, tmp_path):
     master, stays, leaves = (written(declare(), host, tmp_path) for host in HOSTS)
-    client = tls.client(master).context
+    client = tls.load_client_tls(master).context
     assert connects(leaves, client, "a2")
     written(declare(a2=None), "m1", tmp_path)
     assert (connects(stays, client, "a1"), connects(leaves, client, "a2")) == (True, False)

@@ -58,7 +58,7 @@ def libprocess_variables(ca_file):
 
 def marathon_leader_context(ca_file):
     context = marathon_tls.client_context(None, None, ignore_hostname=False)
-    tls.trust_named(context, libprocess_variables(ca_file))
+    tls.trust_configured_cas(context, libprocess_variables(ca_file))
     return context
 
 
@@ -66,9 +66,9 @@ CLIENTS = {
     "--ca-file": lambda ca_file: http._context(ca_file, ""),
     "mesos.tls.ca": lambda ca_file: http._context(None, ca_file.read_text()),
     "download": lambda ca_file: client_tls.create_system_context([ca_file.read_text()]),
-    "libprocess": lambda ca_file: tls.client(libprocess_variables(ca_file)).context,
+    "libprocess": lambda ca_file: tls.load_client_tls(libprocess_variables(ca_file)).context,
     "marathon": marathon_leader_context,
-    "framework": lambda ca_file: example._tls(str(ca_file)),
+    "framework": lambda ca_file: example._load_tls_context(str(ca_file)),
 }
 
 
@@ -137,7 +137,7 @@ def test_a_server_accepts_the_same_ca_for_its_clients(tmp_path):
         "LIBPROCESS_SSL_KEY_FILE": str(certificate.key_file),
         "LIBPROCESS_SSL_REQUIRE_CLIENT_CERT": "true",
     }
-    settings = tls.tls(libprocess_variables(ca.file) | identity)
+    settings = tls.load_server_tls(libprocess_variables(ca.file) | identity)
 
     _, server = shake_hands(settings.client.context, settings.server)
     assert server.getpeercert()["subjectAltName"] == (("DNS", HOST),)

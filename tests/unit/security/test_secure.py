@@ -28,7 +28,7 @@ from mesosctl.model.vault import authorities
 from mesosctl.operations.backup import control_machine
 from mesosctl.resources.types import Command, File
 from mesosctl.runtime.marathon import tls as marathon_tls
-from mesosctl.runtime.tls import tls
+from mesosctl.runtime.tls import load_server_tls
 from mesosctl.security import vault
 from mesosctl.settings.mask import Mask
 from mesosctl.shared.logins import parse_logins, verify_password
@@ -90,7 +90,9 @@ def test_a_master_is_trusted_under_its_name_and_its_address(cluster: Cluster, tm
             (tmp_path / Path(item.path).name).write_text(item.content)
     folder = configuration_directory(cluster)
     flags = master_flags(cluster, cluster.host("m1"))
-    found = tls({key: value.replace(folder, str(tmp_path)) for key, value in flags.items() if key.isupper()})
+    found = load_server_tls(
+        {key: value.replace(folder, str(tmp_path)) for key, value in flags.items() if key.isupper()}
+    )
     assert found
     client = ssl.create_default_context(cadata=endpoints.authorities(cluster))
     assert greeting(found.server, client, name) == b"hello"

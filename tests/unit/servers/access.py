@@ -12,10 +12,10 @@ from mesosctl.runtime.authorization import OBJECTS, Acls, parse_acls
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.runtime.http.authentication import basic_header
-from mesosctl.runtime.http.server import application, serve
+from mesosctl.runtime.http.server import create_application, serve
 from mesosctl.runtime.master import endpoints
 from mesosctl.runtime.master.options import MasterOptions
-from mesosctl.runtime.master.security import authentication, logins_of
+from mesosctl.runtime.master.security import build_authentication, load_logins
 from mesosctl.runtime.master.server import STREAM_ID, Server
 from mesosctl.runtime.protocol.basics import Credential
 from mesosctl.runtime.protocol.cluster import MasterInfo
@@ -34,8 +34,8 @@ async def asked(folder: Path, flags: tuple[str, ...], *requests: tuple[str, str,
     loaded, _ = load(MasterFlags, [f"--credentials={file}", *flags], {})
     server = Server(MasterOptions(info=MasterInfo(id=MASTER, ip=16777343, port=5050)))
     server.master.start()
-    app = application("/master", [*server.routes(), *endpoints.routes(server, loaded.shown())])
-    app.middlewares.append(authentication(loaded, logins_of(loaded)).middleware())
+    app = create_application("/master", [*server.routes(), *endpoints.build_routes(server, loaded.format_values())])
+    app.middlewares.append(build_authentication(loaded, load_logins(loaded)).middleware())
     runner = await serve(app, "127.0.0.1", 0)
     url = f"http://127.0.0.1:{runner.addresses[0][1]}"
     answers: list[Any] = []

@@ -18,7 +18,7 @@ from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.runtime.http.authentication import Access, access_of
 from mesosctl.runtime.http.credentials import read_credential, read_credentials
 from mesosctl.runtime.http.logins import Logins
-from mesosctl.runtime.master.security import authentication, logins_of
+from mesosctl.runtime.master.security import build_authentication, load_logins
 from mesosctl.runtime.protocol.basics import Credential
 from tests.unit.master_cluster import INFO
 from tests.unit.servers.access import APP, OPS, asked
@@ -151,15 +151,15 @@ def test_errors_do_not_contain_secrets(text: str, tmp_path: Path) -> None:
 def test_a_master_that_cannot_ask_does_not_start(given: list[str], problem: str) -> None:
     flags, _ = load(MasterFlags, given, {})
     with pytest.raises(ValueError, match=problem):
-        authentication(flags, logins_of(flags))
+        build_authentication(flags, load_logins(flags))
 
 
 def test_an_agent_shows_the_path_of_its_credential_only(tmp_path: Path) -> None:
     file = tmp_path / "credential"
     file.write_text("agent hushhush\n")
     flags, _ = load(AgentFlags, ["--master=h:5050", "--work_dir=/w", f"--credential=file://{file}"], {})
-    assert flags.shown()["credential"] == str(file)
-    assert agent_security.headers_to_master(flags) == {"Authorization": f"Basic {encoded('agent:hushhush')}"}
+    assert flags.format_values()["credential"] == str(file)
+    assert agent_security.make_master_headers(flags) == {"Authorization": f"Basic {encoded('agent:hushhush')}"}
 
 
 def refused(realm: str) -> tuple[int, str, str]:

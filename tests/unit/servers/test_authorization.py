@@ -18,8 +18,8 @@ from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.runtime.master.actions import Change
 from mesosctl.runtime.master.operator.context import MasterContext
 from mesosctl.runtime.master.operator.quota import visible_quotas, visible_weights
-from mesosctl.runtime.master.views.roles import roles_view
-from mesosctl.runtime.master.views.visible import sees, visible
+from mesosctl.runtime.master.views.roles import make_roles_view
+from mesosctl.runtime.master.views.visible import filter_state, may_see_change
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.errors import Refusal
@@ -202,12 +202,12 @@ def test_operators_see_what_they_may() -> None:
         view_frameworks=[(some("ops"), ANY), (ANY, some("alice")), (ANY, NONE)],
         view_tasks=[(some("ops"), ANY), (ANY, NONE)],
     )
-    assert set(visible(state, Permit(lists, "ops")).frameworks) == {FRAMEWORK, f"{FRAMEWORK}9"}
-    seen = visible(state, Permit(lists, "guest"))
+    assert set(filter_state(state, Permit(lists, "ops")).frameworks) == {FRAMEWORK, f"{FRAMEWORK}9"}
+    seen = filter_state(state, Permit(lists, "guest"))
     assert set(seen.frameworks) == {FRAMEWORK}
     assert not seen.frameworks[FRAMEWORK].tasks
     assert set(state.frameworks[FRAMEWORK].tasks) == {"a1", "a2"}
-    assert visible(state, Permit(acls(run_tasks=[]), "guest")) is state
+    assert filter_state(state, Permit(acls(run_tasks=[]), "guest")) is state
 
 
 def test_operators_hear_of_what_they_may_see() -> None:
@@ -225,7 +225,7 @@ def test_operators_hear_of_what_they_may_see() -> None:
 
     def heard(principal: str) -> list[str]:
         permit = Permit(lists, principal)
-        return [type(each).__name__ for each in changes if sees(cluster.master.state, permit, each)]
+        return [type(each).__name__ for each in changes if may_see_change(cluster.master.state, permit, each)]
 
     assert heard("ops") == ["AgentAdded", "FrameworkAdded", "TaskAdded", "TaskUpdated"]
     assert heard("guest") == ["AgentAdded", "FrameworkAdded"]
@@ -252,7 +252,7 @@ def test_agents_that_may_not_register(tmp_path: Path) -> None:
 )
 def test_static_reservations_of_agents(tmp_path: Path, resources: str, rules: list[object], status: int) -> None:
     register = agent_protocol.Register(
-        AgentInfo(hostname="localhost", resources=Resources.parse(resources).messages()), "1"
+        AgentInfo(hostname="localhost", resources=Resources.parse(resources).to_messages()), "1"
     )
     lists = {"permissive": False, "register_agents": [{"principals": ANY, "agents": ANY}], "reserve_resources": rules}
     flags = ("--authenticate_agents", f"--acls={json.dumps(lists)}")
@@ -354,5 +354,5 @@ def test_quotas_and_weights_are_shown_to_whom_they_may() -> None:
     assert [config.role for config in visible_quotas(context).configs] == ["a"]
     assert [info.role for info in visible_quotas(context).infos] == ["a"]
     assert [info.role for info in visible_weights(context)] == ["b"]
-    shown = roles_view(cluster.master.state, context.permit)
+    shown = make_roles_view(cluster.master.state, context.permit)
     assert [role["name"] for role in shown["roles"]] == ["b"]

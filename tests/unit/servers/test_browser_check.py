@@ -11,7 +11,7 @@ import pytest
 from aiohttp.test_utils import make_mocked_request
 
 from mesosctl.runtime.http import browsers
-from mesosctl.runtime.http.browsers import BrowserCheck, BrowserHosts, WebOrigin, place
+from mesosctl.runtime.http.browsers import BrowserCheck, BrowserHosts, WebOrigin, parse_web_origin
 from mesosctl.runtime.protocol.errors import Refusal
 
 HOSTS = "m1:5050\nm1:8080  # Marathon\n\n10.0.0.11:5050\nm2:8080\na1:5051\nmarathon.example.com\n[fd00::1]:5050\n"
@@ -156,7 +156,7 @@ def test_accepts_the_name_that_dns_has_for_the_address(hosts: Path, monkeypatch:
     async def name(address: str) -> str:
         return "m1.corp.example.com"
 
-    monkeypatch.setattr(browsers, "_name", name)
+    monkeypatch.setattr(browsers, "_reverse_lookup", name)
     assert refused(hosts, "GET", "/", {**CHROME, "Host": "m1.corp.example.com:5050"}) is None
     assert refused(hosts, "GET", "/", {**CHROME, "Host": "m1.evil.example:5050"})
 
@@ -172,20 +172,20 @@ def test_says_what_to_add_to_the_inventory(hosts: Path) -> None:
 
 
 def test_equivalent_urls_have_the_same_origin() -> None:
-    assert place("http://[fd00::1]/x") == place("[FD00::1]") == WebOrigin("fd00::1", "")
-    assert place("https://m1.corp.:443") == place("m1.corp") == WebOrigin("m1.corp", "")
-    assert place("http://m1:5050/#/x://y") != place("http://y")
+    assert parse_web_origin("http://[fd00::1]/x") == parse_web_origin("[FD00::1]") == WebOrigin("fd00::1", "")
+    assert parse_web_origin("https://m1.corp.:443") == parse_web_origin("m1.corp") == WebOrigin("m1.corp", "")
+    assert parse_web_origin("http://m1:5050/#/x://y") != parse_web_origin("http://y")
 
 
 def test_the_file_is_read_again(hosts: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:
     monkeypatch.setattr(browsers, "_REREAD_SECONDS", 0.0)
     read = BrowserHosts(str(hosts))
-    assert WebOrigin("m1", "8080") in read.places()
+    assert WebOrigin("m1", "8080") in read.get_origins()
     hosts.write_text("new:5050\n")
     os.utime(hosts, (1, 1))
-    assert read.places() == {WebOrigin("new", "5050")}
+    assert read.get_origins() == {WebOrigin("new", "5050")}
     hosts.unlink()
-    assert read.places() == read.places() == {WebOrigin("new", "5050")}
+    assert read.get_origins() == read.get_origins() == {WebOrigin("new", "5050")}
     assert len(caplog.records) == 1
     hosts.write_text("newer")
-    assert read.places() == {WebOrigin("newer", "")}
+    assert read.get_origins() == {WebOrigin("newer", "")}

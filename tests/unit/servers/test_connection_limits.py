@@ -15,8 +15,8 @@ from aiohttp import web
 from mesosctl.runtime.daemon import PrintableFormatter
 from mesosctl.runtime.http import connections
 from mesosctl.runtime.http.connections import ConnectionLimits, Connections, trust
-from mesosctl.runtime.http.local_peers import local_peer
-from mesosctl.runtime.http.server import application, serve
+from mesosctl.runtime.http.local_peers import find_local_peer
+from mesosctl.runtime.http.server import create_application, serve
 
 Client = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 LOGIN, PUBLIC = (b"GET /%s HTTP/1.1\r\nHost: h\r\n\r\n" % path for path in (b"login", b"public"))
@@ -43,7 +43,7 @@ async def serving(limits: ConnectionLimits, *, needs_login: bool = True) -> Asyn
         await request.read()
         return web.Response()
 
-    app = application("/master", [web.route("*", path, answer) for path in ("/login", "/public")])
+    app = create_application("/master", [web.route("*", path, answer) for path in ("/login", "/public")])
     runner = await serve(app, "127.0.0.1", 0, connections=Connections(limits, needs_login=needs_login))
     server = Server(runner.addresses[0][1])
     try:
@@ -129,9 +129,9 @@ def test_a_socket_that_was_closed_belongs_to_nobody() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         with socket.create_connection(server.getsockname()) as client:
             ends = client.getsockname(), client.getpeername()
-            peer = local_peer(*ends)
+            peer = find_local_peer(*ends)
             assert peer and peer.uid == os.geteuid()  # noqa: PT018
-        assert local_peer(*ends) is None
+        assert find_local_peer(*ends) is None
 
 
 def test_a_message_cannot_control_the_terminal_or_forge_a_line() -> None:

@@ -10,12 +10,12 @@ from aiohttp import web
 
 from mesosctl.runtime.http.server import serve
 from mesosctl.runtime.http.stream import RecordStream
-from mesosctl.runtime.tls import tls
+from mesosctl.runtime.tls import load_server_tls
 from tests.authority import Authority
 
 
 def test_the_buffers_of_a_tls_stream_are_freed_without_a_garbage_collection(tmp_path):
-    secure = tls(Authority(tmp_path).variables())
+    secure = load_server_tls(Authority(tmp_path).variables())
     stream, protocols = RecordStream(), []
 
     async def subscribe(request: web.Request) -> web.StreamResponse:

@@ -27,7 +27,7 @@ from mesosctl.runtime.protocol.basics import Address, Credential
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.scheduler import Call
-from mesosctl.runtime.tls import Client, Tls, tls
+from mesosctl.runtime.tls import Client, Tls, load_server_tls
 from mesosctl.runtime.tls_choice import TlsChoice
 from tests.authority import Authority
 from tests.clock import SimulatedClock
@@ -48,7 +48,7 @@ async def hello(request: web.Request) -> web.Response:
 
 
 def settings(variables: dict[str, str], mode: str) -> Tls | None:
-    return {OPEN: None, DUAL: tls(variables | DOWNGRADE), STRICT: tls(variables)}[mode]
+    return {OPEN: None, DUAL: load_server_tls(variables | DOWNGRADE), STRICT: load_server_tls(variables)}[mode]
 
 
 @asynccontextmanager
@@ -134,9 +134,9 @@ def test_a_client_speaks_what_the_server_understands(variables: dict[str, str], 
         async with server(settings(variables, other)) as port:
             while True:
                 try:
-                    return (await ask(port, await choice.settings("127.0.0.1", port))).strip()
+                    return (await ask(port, await choice.choose_settings("127.0.0.1", port))).strip()
                 except aiohttp.ClientError:
-                    if not choice.failed():
+                    if not choice.record_failure():
                         return "nothing"
 
     expected = {(OPEN, OPEN): "http", (OPEN, DUAL): "http", (DUAL, OPEN): "http", (STRICT, OPEN): "nothing"}

@@ -14,7 +14,7 @@ from mesosctl import settings
 from mesosctl.runtime.agent.containerizer import isolation
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.agent_ignored import IGNORED_ISOLATORS
-from mesosctl.runtime.flags.base import FlagError, Flags, load, usage
+from mesosctl.runtime.flags.base import FlagError, Flags, format_usage, load
 from mesosctl.runtime.flags.kinds import (
     ACLS,
     DOMAIN,
@@ -81,7 +81,7 @@ def test_flag_without_effect_is_a_warning_and_shown() -> None:
         "Flag 'network_cni_metrics' has no effect: it only concerns CNI networks",
         "'gpu/nvidia' in flag 'isolation' is not supported: GPUs are neither detected nor assigned to tasks",
     ]
-    assert (flags.shown()["hadoop_home"], flags.shown()["network_cni_metrics"]) == ("/opt/h", "false")
+    assert (flags.format_values()["hadoop_home"], flags.format_values()["network_cni_metrics"]) == ("/opt/h", "false")
 
 
 @pytest.mark.parametrize(
@@ -243,8 +243,8 @@ def test_defaults_are_values_of_their_kind(flags: type[Flags], program: str) -> 
 
 
 def test_the_inventory_knows_the_isolators() -> None:
-    assert isolation._ALIASES.keys() | isolation._ALWAYS | IGNORED_ISOLATORS.keys() <= ISOLATORS
-    own = ISOLATORS - isolation._ALIASES.keys() - isolation._ALWAYS - IGNORED_ISOLATORS.keys()
+    assert isolation._ALIASES.keys() | isolation._ALWAYS_ACTIVE | IGNORED_ISOLATORS.keys() <= ISOLATORS
+    own = ISOLATORS - isolation._ALIASES.keys() - isolation._ALWAYS_ACTIVE - IGNORED_ISOLATORS.keys()
     assert own == {"cgroups/cpu", "cgroups/mem", "cgroups/pids", "disk/du", "namespaces/pid"}
 
 
@@ -263,7 +263,7 @@ def test_names_of_earlier_releases_work() -> None:
 
 @pytest.mark.parametrize(("flags", "program"), [(AgentFlags, "agent"), (MasterFlags, "master")])
 def test_help_names_every_flag(flags: type[Flags], program: str) -> None:
-    text = usage(flags, f"mesos-{program}")
+    text = format_usage(flags, f"mesos-{program}")
     for name in flags.declarations():
         assert f"--{name}=VALUE" in text or f"--[no-]{name}" in text
     for name in flags.ACCEPTED:
@@ -285,7 +285,7 @@ def test_shown_as_recorded(flags: type[Flags], program: str) -> None:
     )
     recorded = next(json.loads(line) for line in lines if '"GET_flags"' in line)["response"]["body"]["flags"]
     given = ["ip", "log_dir", "work_dir", *(["attributes", "master"] if program == "agent" else [])]
-    shown = load(flags, [f"--{name}={recorded[name]}" for name in given], {})[0].shown()
+    shown = load(flags, [f"--{name}={recorded[name]}" for name in given], {})[0].format_values()
     for name in DEFAULTS_OF_THE_RECORDING[program]:
         shown[name] = recorded[name]
     assert shown == recorded | OWN_DEFAULTS[program]

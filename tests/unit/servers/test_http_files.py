@@ -15,7 +15,7 @@ import pytest
 from mesosctl.runtime.authorization import Permit, parse_acls
 from mesosctl.runtime.http.file_endpoints import file_routes
 from mesosctl.runtime.http.files import MAX_READ_BYTES, Files
-from mesosctl.runtime.http.server import application, serve
+from mesosctl.runtime.http.server import create_application, serve
 from mesosctl.runtime.protocol.errors import Refusal
 
 Get = Callable[..., Awaitable[tuple[int, dict[str, str], bytes]]]
@@ -51,7 +51,7 @@ def files(box: Path) -> Files:
 
 def serving(box: Path, check: Callable[[Get], Awaitable[None]]) -> None:
     async def run() -> None:
-        runner = await serve(application("/slave(1)", file_routes(files(box))), "127.0.0.1", 0)
+        runner = await serve(create_application("/slave(1)", file_routes(files(box))), "127.0.0.1", 0)
         host, port = runner.addresses[0][:2]
         try:
             async with aiohttp.ClientSession() as session:

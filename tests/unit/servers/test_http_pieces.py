@@ -10,9 +10,9 @@ import pytest
 from msgspec.structs import replace
 
 from mesosctl.runtime.http import answers, long_bodies, operator_calls, pieces
-from mesosctl.runtime.http.pieces import Later, Shared, at_once, in_turns, json_parts
+from mesosctl.runtime.http.pieces import Later, SharedResponses, json_parts, map_at_once, map_in_turns
 from mesosctl.runtime.master.views import tasks
-from mesosctl.runtime.master.views.overview import state_view
+from mesosctl.runtime.master.views.overview import make_state_view
 from mesosctl.runtime.protocol.codec import MediaType
 from tests.bench.state import cluster
 from tests.unit.master.web import Running, run
@@ -28,7 +28,7 @@ def test_pieces_make_the_same_bytes(count: int, seconds: float, monkeypatch: pyt
     monkeypatch.setattr(pieces, "PIECE_SECONDS", seconds)
     numbers = [*range(count)]
     made = asyncio.run(json_parts(squares(Later, numbers)))  # type: ignore[arg-type]
-    assert b"".join(made) == msgspec.json.encode(squares(at_once, numbers))
+    assert b"".join(made) == msgspec.json.encode(squares(map_at_once, numbers))
 
 
 def test_a_list_in_an_entry_of_another_is_written_in_pieces_too(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -38,7 +38,7 @@ def test_a_list_in_an_entry_of_another_is_written_in_pieces_too(monkeypatch: pyt
         return listed(lambda count: {"items": listed(str, range(count)), "after": count}, [0, 1000, *range(12)])
 
     made = asyncio.run(json_parts(nested(Later)))
-    assert b"".join(made) == msgspec.json.encode(nested(at_once))
+    assert b"".join(made) == msgspec.json.encode(nested(map_at_once))
     assert max(map(len, made)) < 100
 
 
@@ -56,7 +56,7 @@ def test_others_have_their_turn_between_pieces(monkeypatch: pytest.MonkeyPatch) 
             most = max(most, len(seen) - before)
 
     async def scenario() -> None:
-        await asyncio.gather(*(in_turns(seen.append, range(10)) for _ in range(2)), other())
+        await asyncio.gather(*(map_in_turns(seen.append, range(10)) for _ in range(2)), other())
 
     asyncio.run(scenario())
     assert sorted(map(str, seen)) == sorted([*map(str, range(10))] * 2)
@@ -73,7 +73,7 @@ def test_requests_during_an_answer_share_the_next_one(monkeypatch: pytest.Monkey
         return Later(int, numbers)
 
     async def scenario() -> None:
-        shared = Shared()
+        shared = SharedResponses()
         first = asyncio.ensure_future(shared.answer("k", view))
         while not views:
             await asyncio.sleep(0)
@@ -153,7 +153,7 @@ def test_a_list_is_settled_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     before = sorted(framework.tasks)
 
     async def scenario() -> bytes:
-        made = asyncio.create_task(json_parts(state_view(state, {}, None, Later)))
+        made = asyncio.create_task(json_parts(make_state_view(state, {}, None, Later)))
         for _ in range(5):
             await asyncio.sleep(0)
         for task in [*framework.tasks.values()][::2]:
@@ -187,7 +187,7 @@ def test_equal_calls_share_an_answer(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.parametrize("ascending", [True, False])
 def test_a_page_of_tasks_is_a_part_of_all_in_order(ascending: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(tasks, "_TOGETHER", 7)
+    monkeypatch.setattr(tasks, "_BATCH_SIZE", 7)
     found = list(cluster(1, 40).master.state.tasks())
     for number, task in enumerate(found):
         task.statuses = (replace(task.statuses[0], timestamp=float(number * 17 % 10)),)

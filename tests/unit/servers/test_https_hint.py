@@ -12,7 +12,7 @@ from mesosctl.runtime.http.connections import ConnectionLimits, Connections
 from mesosctl.runtime.http.https_hint import MAX_DISCARDED_BYTES, MAX_HEAD_BYTES
 from mesosctl.runtime.http.server import serve
 from mesosctl.runtime.marathon.api.proxy import VIA
-from mesosctl.runtime.tls import tls
+from mesosctl.runtime.tls import load_server_tls
 from tests.authority import Authority
 
 CURL = "User-Agent: curl/8.5.0"
@@ -21,7 +21,7 @@ HINT = b"This port accepts only HTTPS: use https://m1:8080/ instead.\n"
 
 @pytest.fixture(scope="module")
 def settings(tmp_path_factory):
-    return tls(Authority(tmp_path_factory.mktemp("tls")).variables())
+    return load_server_tls(Authority(tmp_path_factory.mktemp("tls")).variables())
 
 
 @asynccontextmanager

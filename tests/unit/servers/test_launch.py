@@ -6,7 +6,7 @@ import ssl
 import subprocess
 import sys
 
-from mesosctl.runtime.certificates import read_when_needed
+from mesosctl.runtime.certificates import defer_loading_certificates
 
 LATE = (
     "kazoo.client",
@@ -25,7 +25,7 @@ def test_programs_load_what_few_need_when_they_need_it() -> None:
 
 
 def test_certificates_are_read_before_the_first_connection() -> None:
-    with read_when_needed():
+    with defer_loading_certificates():
         context = ssl.create_default_context()
         unverified = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         unverified.check_hostname, unverified.verify_mode = False, ssl.CERT_NONE

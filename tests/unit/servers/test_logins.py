@@ -16,7 +16,7 @@ from aiohttp.typedefs import Handler
 
 from mesosctl.runtime.http import audit, logins
 from mesosctl.runtime.http.logins import Logins, login_of
-from mesosctl.runtime.http.server import application, serve
+from mesosctl.runtime.http.server import create_application, serve
 from mesosctl.shared.logins import LoginEntry, hash_password, is_slow, parse_logins, verify_password
 from tests.unit.servers.access import write
 
@@ -46,7 +46,7 @@ async def server(known: Logins) -> AsyncIterator[aiohttp.ClientSession]:
         await web.StreamResponse().prepare(request)
         return await asyncio.Future()
 
-    app = application("/master", [web.route("*", "/kind", kind), web.get("/stream", stream)])
+    app = create_application("/master", [web.route("*", "/kind", kind), web.get("/stream", stream)])
     app.middlewares.extend([audit.AuditLog("master").middleware(), authenticate])
     runner = await serve(app, "127.0.0.1", 0)
     try:

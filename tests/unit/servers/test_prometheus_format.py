@@ -87,7 +87,7 @@ async def test_marathon_serves_metrics_in_the_text_format(api: Api) -> None:
     ],
 )
 def test_names_and_labels(path: str, name: str, labels: Mapping[str, str]) -> None:
-    assert samples(prometheus.of_mesos({path: 0.5})) == {(name, tuple(labels.items())): 0.5}
+    assert samples(prometheus.format_mesos_metrics({path: 0.5})) == {(name, tuple(labels.items())): 0.5}
 
 
 @pytest.mark.parametrize(
@@ -104,4 +104,4 @@ def test_names_and_labels(path: str, name: str, labels: Mapping[str, str]) -> No
     ],
 )
 def test_counters_are_told_from_gauges(path: str, kind: str) -> None:
-    assert f" {kind}\n" in prometheus.of_mesos({path: 1})
+    assert f" {kind}\n" in prometheus.format_mesos_metrics({path: 1})

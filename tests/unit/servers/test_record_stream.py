@@ -8,7 +8,7 @@ import pytest
 from aiohttp import web
 
 from mesosctl.runtime.http import stream as streams
-from mesosctl.runtime.http.server import application, serve
+from mesosctl.runtime.http.server import create_application, serve
 from mesosctl.runtime.http.stream import RecordStream
 from mesosctl.runtime.protocol.recordio import RecordDecoder
 
@@ -28,7 +28,7 @@ async def _request(
         finally:
             ended.set()
 
-    runner = await serve(application("/p", [web.get("/stream", handler)]), "127.0.0.1", 0)
+    runner = await serve(create_application("/p", [web.get("/stream", handler)]), "127.0.0.1", 0)
     reader, writer = await asyncio.open_connection(*runner.addresses[0][:2], limit=1024)
     writer.write(b"GET /stream HTTP/1.1\r\nHost: h\r\n\r\n")
     await reader.readuntil(b"\r\n\r\n")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from mesosctl.runtime.timings import KEPT, Timings
+from mesosctl.runtime.timings import MAX_SAMPLES, Timings
 
 FIGURES = ("min", "max", "p50", "p90", "p95", "p99", "p999", "p9999")
 
@@ -34,7 +34,7 @@ def test_percentiles_lie_between_the_times() -> None:
 
 def test_old_times_are_forgotten_but_counted() -> None:
     timings = Timings()
-    for number in range(KEPT + 1):
+    for number in range(MAX_SAMPLES + 1):
         timings.add(number)
     shown = dict(timings.metrics("x_ms"))
-    assert (timings.count, shown["x_ms/count"], shown["x_ms/min"]) == (KEPT + 1, KEPT, 1000.0)
+    assert (timings.count, shown["x_ms/count"], shown["x_ms/min"]) == (MAX_SAMPLES + 1, MAX_SAMPLES, 1000.0)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.agent.master_link import spread
+from mesosctl.runtime.agent.master_link import compute_initial_backoff
 from mesosctl.runtime.clock import Timer
 from tests.unit.simulation.coordination import ZooKeeper
 from tests.unit.simulation.masters import MasterProcess
@@ -61,7 +61,7 @@ class Link:
     def _detected(self, leader: MasterProcess | None) -> None:
         if leader is not None and leader is not self._master and leader is self._zookeeper.leader:
             self._master = leader
-            self._limit = spread(1.0, self._cluster_size)
+            self._limit = compute_initial_backoff(1.0, self._cluster_size)
             self._lose()
 
     def _lose(self) -> None:
@@ -69,7 +69,7 @@ class Link:
         connected, self._connected = self._connected, False
         self.drop()
         if connected:
-            self._process.agent.disconnected()
+            self._process.agent.on_disconnected()
         attempt = self._attempt
         seconds = self._world.between(0, min(self._limit, _MAX_BACKOFF_SECONDS))
         self._limit *= 2
@@ -78,7 +78,7 @@ class Link:
     def _register(self) -> None:
         process, master, attempt = self._process, self._master, self._attempt
         self._outgoing = deque()
-        message = replace(process.agent.registration(), was_registered=self._was_registered)
+        message = replace(process.agent.make_registration(), was_registered=self._was_registered)
         self._world.log(process.name, "->", master, message)
         self._connected = True
         self._line = Line(self._world, process.host, master)
@@ -110,7 +110,7 @@ class Link:
                 self._ping_seconds, self._cluster_size = message.ping_seconds, message.cluster_size
                 self._admitted = self._was_registered = True
                 self._speak()
-                process.agent.registered(message.agent_id, message.master)
+                process.agent.on_registered(message.agent_id, message.master)
             case agent_protocol.Refused():
                 process.refused(message.reason)
                 return

@@ -11,10 +11,10 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.adopted import UNKNOWN_STATUS
 from mesosctl.runtime.agent.checkpoint import Forked
 from mesosctl.runtime.agent.core import Agent, Settings
-from mesosctl.runtime.agent.executor_api import invalid
+from mesosctl.runtime.agent.executor_api import find_call_error
 from mesosctl.runtime.agent.journal import Journal, WriteAheadEffects
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, FrameworkRecord, UnusableVolume
-from mesosctl.runtime.agent.recovery import RecoveredRun, find, forget
+from mesosctl.runtime.agent.recovery import RecoveredRun, forget_agent_id, read_checkpoints
 from mesosctl.runtime.agent.sandbox import sandbox_path
 from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
@@ -41,7 +41,7 @@ class Host:
         self.world, self.zookeeper, self.books = world, zookeeper, books
         self.name = name
         self.work_dir = str(folder / name)
-        self.info = AgentInfo(hostname=name, port=5051, resources=Resources.parse(resources).messages())
+        self.info = AgentInfo(hostname=name, port=5051, resources=Resources.parse(resources).to_messages())
         self.boot = 0
         self.containers: dict[str, Container] = {}
         self.agent: AgentProcess | None = None
@@ -102,7 +102,7 @@ class AgentProcess(Process):
 
     def start(self) -> None:
         place = self._place
-        found = find(place.work_dir, strict=True, boot_id=str(place.boot))
+        found = read_checkpoints(place.work_dir, strict=True, boot_id=str(place.boot))
         self.world.log(self.name, "starts as", found.info and found.info.id.value)
         for framework in found.frameworks:
             for run in framework.runs:
@@ -117,7 +117,7 @@ class AgentProcess(Process):
         effects = _Watched(WriteAheadEffects(self, self._journal), self._decided)
         self.agent = Agent(place.info, settings, self, effects, self._journal)
         self.agent.recover(found)
-        kept = set(self.agent.registry.directories())
+        kept = set(self.agent.registry.list_sandboxes())
         for container in [*place.containers.values()]:
             if container.directory not in kept:
                 container.exit(9)
@@ -151,7 +151,7 @@ class AgentProcess(Process):
         for container in [*self._place.containers.values()]:
             container.exit(9)
         self._launching.clear()
-        forget(self._place.work_dir)
+        forget_agent_id(self._place.work_dir)
         self.kill()
         self._place.start_soon(self.world.between(1, 5))
 
@@ -170,18 +170,18 @@ class AgentProcess(Process):
 
     def from_master(self, message: agent_protocol.ToAgent) -> None:
         if not isinstance(message, agent_protocol.Acknowledge):
-            self.agent.from_master(message)
+            self.agent.handle_master_message(message)
             if isinstance(message, agent_protocol.RunTasks):
                 self._check_use()
             return
         updates = self.agent.registry.updates
         is_awaited = updates.awaits(message.framework_id, message.task_id, message.uuid)
         framework = self.agent.registry.frameworks.get(message.framework_id.value)
-        self.agent.from_master(message)
+        self.agent.handle_master_message(message)
         if is_awaited:
             self._acknowledged.add(message.uuid)
             if framework and framework.info.checkpoint:
-                self._journal.after(lambda: self._place.acknowledged.add(message.uuid))
+                self._journal.run_when_durable(lambda: self._place.acknowledged.add(message.uuid))
 
     def _check_use(self) -> None:
         """Nothing is used twice."""
@@ -193,14 +193,14 @@ class AgentProcess(Process):
         if found := excess(total(used), amounts(self._place.info.resources)):
             raise ViolationError(f"More of {self.name} is used than there is: {found}")
 
-    def to_master(self, message: agent_protocol.FromAgent) -> None:
+    def send_to_master(self, message: agent_protocol.FromAgent) -> None:
         self._link.send(message)
 
     # Executors.
 
     def serve_executor(self, container: Container, call: Call, stream: Stream | None) -> int:
-        if invalid(call):
-            raise ViolationError(f"An executor's call is wrong: {invalid(call)}")
+        if find_call_error(call):
+            raise ViolationError(f"An executor's call is wrong: {find_call_error(call)}")
         framework = self.agent.registry.frameworks.get(call.framework_id.value)
         executor = framework.executors.get(call.executor_id.value) if framework else None
         if framework is None or executor is None:
@@ -231,19 +231,19 @@ class AgentProcess(Process):
             self._close_stream(executor.container_id)
             self._streams[executor.container_id] = stream
             stream.client = container
-            self.agent.subscribed(framework, executor, call.subscribe)
+            self.agent.on_executor_subscribed(framework, executor, call.subscribe)
             return 200
         if executor.state is ExecutorState.REGISTERING:
             return 403
         if call.update:
-            self.agent.update(framework, executor, call.update.status)
+            self.agent.handle_status_update(framework, executor, call.update.status)
         return 202
 
     def executor_left(self, container_id: str, stream: Stream) -> None:
         if self._streams.get(container_id) is stream:
             del self._streams[container_id]
 
-    def to_executor(self, container_id: str, event: Event) -> None:
+    def send_to_executor(self, container_id: str, event: Event) -> None:
         if stream := self._streams.get(container_id):
             client = stream.client
             stream.send(lambda: client.hears(event))
@@ -282,9 +282,9 @@ class AgentProcess(Process):
         if executor.container_id not in self._place.containers:
             self.after(0, lambda: self.agent.container_exited(executor.container_id, UNKNOWN_STATUS))
 
-    def hold(self, executor: ExecutorRecord) -> None: ...
+    def update_limits(self, executor: ExecutorRecord) -> None: ...
 
-    def limitation(self, executor: ExecutorRecord) -> Ending | None:
+    def find_exceeded_limit(self, executor: ExecutorRecord) -> Ending | None:
         return None
 
     def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None: ...
@@ -294,9 +294,9 @@ class AgentProcess(Process):
 
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None: ...
 
-    def show_volumes(self, executor: ExecutorRecord) -> None: ...
+    def link_task_volumes(self, executor: ExecutorRecord) -> None: ...
 
-    def sandbox(self, agent_id: AgentID, framework_id: str, executor_id: str, container_id: str) -> str:
+    def get_sandbox_path(self, agent_id: AgentID, framework_id: str, executor_id: str, container_id: str) -> str:
         return sandbox_path(self._place.work_dir, agent_id.value, framework_id, executor_id, container_id)
 
 
@@ -307,9 +307,9 @@ class _Watched:
         self._outside = outside
         self._decided = decided
 
-    def to_master(self, message: agent_protocol.FromAgent) -> None:
+    def send_to_master(self, message: agent_protocol.FromAgent) -> None:
         self._decided(message)
-        self._outside.to_master(message)
+        self._outside.send_to_master(message)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._outside, name)

@@ -18,7 +18,7 @@ from mesosctl.runtime.master.agent_records import AgentRecord
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.scheduler import Call, Event
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
-from mesosctl.runtime.resources.amounts import thousandths
+from mesosctl.runtime.resources.amounts import to_thousandths
 from tests.unit.simulation.world import ViolationError
 
 TERMINAL = {
@@ -37,7 +37,7 @@ def amounts(resources: tuple[Resource, ...]) -> Amounts:
     found: Amounts = Counter()
     for resource in resources:
         if resource.scalar is not None:
-            found[resource.name] += thousandths(resource.scalar.value)
+            found[resource.name] += to_thousandths(resource.scalar.value)
         if resource.ranges is not None:
             for each in resource.ranges.range:
                 for number in range(each.begin, each.end + 1):

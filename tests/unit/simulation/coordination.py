@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from mesosctl.runtime.coordination.election import LASTING
-from mesosctl.runtime.coordination.registry import Changes, update
+from mesosctl.runtime.coordination.election import LEASE_FRACTION
+from mesosctl.runtime.coordination.registry import Changes, apply_changes
 from tests.unit.simulation.world import ViolationError, World
 
 if TYPE_CHECKING:
@@ -68,12 +68,12 @@ class ZooKeeper:
             raise ViolationError(f"{master} writes in epoch {epoch}, which is not its own")
         if epoch != self.epoch:
             return False
-        update(self.registry, changes)
+        apply_changes(self.registry, changes)
         return True
 
     def _hear(self, master: MasterProcess) -> None:
         self._candidates[master] = self._world.clock.now()
-        self._leases[master] = self._world.clock.now() + SESSION_SECONDS * LASTING
+        self._leases[master] = self._world.clock.now() + SESSION_SECONDS * LEASE_FRACTION
 
     def _check(self) -> None:
         self._world.clock.after(_CHECK_SECONDS, self._check)

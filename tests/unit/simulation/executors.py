@@ -137,7 +137,7 @@ class _Outside:
     def start(self, task: TaskInfo) -> None:
         executor = self._container._executor
         self._command = _Command(self._container, task)
-        self._command.start(executor.started, executor.failed, executor.exited)
+        self._command.start(executor.on_started, executor.on_failed, executor.on_exited)
 
     def signal(self, number: int) -> None:
         if self._command:
@@ -202,12 +202,12 @@ class _ManyTasks:
         self._stopping = False
 
     def subscription(self) -> Call:
-        return self._reports.subscription(life.info for life in self._lives.values())
+        return self._reports.make_subscribe_call(life.info for life in self._lives.values())
 
     def event(self, event: Event) -> None:
         if event.subscribed:
             self._framework = event.subscribed.framework_info
-            self._reports.subscribed()
+            self._reports.on_subscribed()
         elif event.launch:
             self._launch(event.launch.task)
         elif event.launch_group:
@@ -216,7 +216,7 @@ class _ManyTasks:
         elif event.kill and event.kill.task_id.value in self._lives:
             self._lives[event.kill.task_id.value].kill(2.0)
         elif event.acknowledged:
-            self._reports.acknowledged(event.acknowledged.task_id.value, event.acknowledged.uuid)
+            self._reports.on_acknowledged(event.acknowledged.task_id.value, event.acknowledged.uuid)
             self._stop_if_done()
         elif event.type is Event.Type.SHUTDOWN:
             self.abandoned()
@@ -227,12 +227,12 @@ class _ManyTasks:
         life = TaskLife(task, self._container, command, self._reports.report, has_killing_state=knows_killing)
         self._lives[task.task_id.value] = life
         try:
-            command.start(life.started, life.failed, lambda status: self._exited(life, status))
+            command.start(life.on_started, life.on_start_failed, lambda status: self._exited(life, status))
         except OSError as error:
-            life.failed(str(error))
+            life.on_start_failed(str(error))
 
     def _exited(self, life: TaskLife, status: int) -> None:
-        life.exited(status)
+        life.on_exited(status)
         self._stop_if_done()
 
     def disconnected(self) -> None: ...

@@ -63,7 +63,7 @@ class MarathonProcess(Scheduler):
 
     def disconnect(self) -> None:
         if self.subscribed:
-            self.core.disconnected()
+            self.core.on_disconnected()
         super().disconnect()
 
     def event(self, event: Event) -> None:
@@ -71,11 +71,11 @@ class MarathonProcess(Scheduler):
         match event.type:
             case Event.Type.SUBSCRIBED:
                 self._framework.id, self.subscribed = event.subscribed.framework_id, True
-                self.core.connected(None, self._framework.id.value)
+                self.core.on_connected(None, self._framework.id.value)
             case Event.Type.OFFERS:
-                self.core.offers(event.offers.offers)
+                self.core.handle_offers(event.offers.offers)
             case Event.Type.UPDATE:
-                self.core.status(event.update.status)
+                self.core.handle_status(event.update.status)
             case Event.Type.ERROR:
                 raise AssertionError(event.error.message)
 
@@ -125,7 +125,7 @@ class _Effects:
 
     def probe(self, probe: Probe) -> None:
         seconds, result = self._process._framework.answer_probe(probe)
-        self._process.after(seconds, lambda: self._process.core.probed(probe, result))
+        self._process.after(seconds, lambda: self._process.core.handle_probe_result(probe, result))
 
 
 def _agent(agent_id: str | None) -> AgentID | None:

@@ -131,7 +131,7 @@ class MasterProcess(Process):
             case ProbeHost():
                 answer = self._answer(action)
                 seconds = PROBE_SECONDS if answer is HostAnswer.SILENT else 0.01
-                self.after(seconds, lambda: self.master.host_probed(action.agent_id, answer))
+                self.after(seconds, lambda: self.master.on_host_probed(action.agent_id, answer))
             case Abort(reason):
                 raise DiedError(reason)
             case Persist(changes):
@@ -168,7 +168,7 @@ class MasterProcess(Process):
     def _persisted(self) -> None:
         self.guard()
         self._writing = False
-        self.master.persisted()
+        self.master.on_persisted()
 
     # What clients ask for.
 
@@ -187,9 +187,9 @@ class MasterProcess(Process):
             return 307
         try:
             check_call(call)
-            framework = self.master.framework_for(call, stream_id)
+            framework = self.master.find_framework_for_call(call, stream_id)
             self._books.called(self.name, framework.id, call)
-            return self.master.call(framework, call)
+            return self.master.handle_call(framework, call)
         except Refusal as refusal:
             return refusal.status
 
@@ -210,7 +210,7 @@ class MasterProcess(Process):
         try:
             if stream_id in self.master.state.agents_by_stream:
                 self._books.from_agent(self.name, stream_id, message)
-            self.master.agent_message(stream_id, message)
+            self.master.handle_agent_message(stream_id, message)
         except Refusal:
             stream.close_server()
             self.after(0, lambda: self._ended(stream_id))
@@ -227,5 +227,5 @@ class MasterProcess(Process):
         if self._streams.pop(stream_id, None) is None:
             return
         self._books.disconnected(self.name, stream_id)
-        self.master.scheduler_disconnected(stream_id)
-        self.master.agent_disconnected(stream_id)
+        self.master.on_scheduler_disconnected(stream_id)
+        self.master.on_agent_disconnected(stream_id)

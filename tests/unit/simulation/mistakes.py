@@ -44,7 +44,7 @@ def offers_are_not_counted(patch: pytest.MonkeyPatch) -> None:
 
 
 def running_tasks_are_not_counted_after_a_failover(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(AgentReconciler, "_bring", _nothing)
+    patch.setattr(AgentReconciler, "_add_reported_task", _nothing)
 
 
 def acknowledgements_are_forgotten(patch: pytest.MonkeyPatch) -> None:
@@ -52,13 +52,13 @@ def acknowledgements_are_forgotten(patch: pytest.MonkeyPatch) -> None:
 
 
 def agents_are_admitted_before_the_registry_holds_them(patch: pytest.MonkeyPatch) -> None:
-    hold = AgentRecords.hold
+    hold = AgentRecords.store
 
     def early(self: AgentRecords, agent: AgentRecord, unreachable: float | None, done: Callable[[], object]) -> None:
         done()
         hold(self, agent, unreachable, _nothing)
 
-    patch.setattr(AgentRecords, "hold", early)
+    patch.setattr(AgentRecords, "store", early)
 
 
 def gone_agents_are_forgotten_by_the_next_master(patch: pytest.MonkeyPatch) -> None:
@@ -70,7 +70,7 @@ def gone_agents_are_forgotten_by_the_next_master(patch: pytest.MonkeyPatch) -> N
 
 
 def nobody_sees_that_an_agent_is_drained(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Draining, "settle", _nothing)
+    patch.setattr(Draining, "finish_drains", _nothing)
 
 
 def offers_outlive_an_agents_connection(patch: pytest.MonkeyPatch) -> None:
@@ -80,17 +80,17 @@ def offers_outlive_an_agents_connection(patch: pytest.MonkeyPatch) -> None:
 def acknowledgements_are_not_written_down(patch: pytest.MonkeyPatch) -> None:
     from mesosctl.runtime.agent.checkpoint import CheckpointWriter
 
-    patch.setattr(CheckpointWriter, "acknowledged", _nothing)
+    patch.setattr(CheckpointWriter, "append_acknowledgement", _nothing)
 
 
 def acknowledgements_are_sent_before_they_are_written_down(patch: pytest.MonkeyPatch) -> None:
     def early(self: WriteAheadEffects, container_id: str, event: Event) -> None:
         if event.acknowledged:
-            self._effects.to_executor(container_id, event)
+            self._effects.send_to_executor(container_id, event)
         else:
-            self._journal.after(lambda: self._effects.to_executor(container_id, event))
+            self._journal.run_when_durable(lambda: self._effects.send_to_executor(container_id, event))
 
-    patch.setattr(WriteAheadEffects, "to_executor", early)
+    patch.setattr(WriteAheadEffects, "send_to_executor", early)
 
 
 def updates_are_taken_twice(patch: pytest.MonkeyPatch) -> None:
@@ -102,14 +102,14 @@ def updates_are_sent_once(patch: pytest.MonkeyPatch) -> None:
 
 
 def tasks_are_delivered_again(patch: pytest.MonkeyPatch) -> None:
-    subscribed = Agent.subscribed
+    subscribed = Agent.on_executor_subscribed
 
     def again(self: Agent, framework: Any, executor: Any, subscribe: Any) -> None:
         for task in [*executor.launched.values()]:
             executor.enqueue((task.info,), group=False)
         subscribed(self, framework, executor, subscribe)
 
-    patch.setattr(Agent, "subscribed", again)
+    patch.setattr(Agent, "on_executor_subscribed", again)
 
 
 def the_session_of_a_frozen_master_is_released(patch: pytest.MonkeyPatch) -> None:

@@ -65,9 +65,9 @@ def _operate(cluster: Cluster, leader: MasterProcess) -> None:
     for framework in cluster.frameworks:
         if framework.over and framework.id and framework.id.value in master.state.frameworks:
             master.teardown(framework.id.value)  # removed by an earlier master, it is not remembered as over
-    if down := master.maintenance.status().down_machines:
+    if down := master.maintenance.build_status().down_machines:
         master.commit(master.maintenance.stop(down))
-    elif master.maintenance.schedule().windows:
+    elif master.maintenance.build_schedule().windows:
         master.commit(master.maintenance.update(Schedule()))
     for agent in [*master.state.agents.values()]:
         if agent.restriction:
@@ -151,7 +151,7 @@ def _of_resources(cluster: Cluster, leader: MasterProcess) -> list[str]:
                 parts += [amounts(task.info.resources) for task in executor.tasks()]
                 parts += [] if executor.is_command else [amounts(executor.info.resources)]
         used, offered = total(parts), cluster.books.outstanding(leader.name, agent_id)
-        held = total(amounts(each.messages()) for each in state.allocator._agents[agent_id].used.values())
+        held = total(amounts(each.to_messages()) for each in state.allocator._agents[agent_id].used.values())
         if held != used + offered:
             found.append(f"{host.name}: the allocator holds {held}, but {used} is used and {offered} offered")
         left = state.allocator.available(agent_id)

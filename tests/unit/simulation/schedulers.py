@@ -222,7 +222,7 @@ class Scheduler(Process):
     def _accept(self, offer: Offer) -> None:
         """Launch tasks, alone or for one executor or as a group, reserve or unreserve."""
         del self.held[offer.id.value]
-        left = Resources.of(offer.resources)
+        left = Resources.from_messages(offer.resources)
         operations: list[Offer.Operation] = []
         how = self._random.random()
         role = offer.allocation_info.role
@@ -231,7 +231,7 @@ class Scheduler(Process):
         elif how < 0.5:
             executor = self._executor(left)
             if executor is not None:
-                left -= Resources.of(executor.resources)
+                left -= Resources.from_messages(executor.resources)
                 tasks = self._tasks(offer, left, None if how < 0.25 else executor)
                 if tasks and how < 0.25:
                     group = _Operation.LaunchGroup(executor=executor, task_group=TaskGroupInfo(tuple(tasks)))
@@ -256,7 +256,7 @@ class Scheduler(Process):
             type=ExecutorInfo.Type.CUSTOM,
             command=CommandInfo(value="./executor"),
             framework_id=self._framework.id,
-            resources=taken.messages(),
+            resources=taken.to_messages(),
         )
 
     def _tasks(self, offer: Offer, left: Resources, executor: ExecutorInfo | None) -> list[TaskInfo]:
@@ -273,7 +273,7 @@ class Scheduler(Process):
                 name=task_id,
                 task_id=TaskID(task_id),
                 agent_id=offer.agent_id,
-                resources=taken.messages(),
+                resources=taken.to_messages(),
                 command=CommandInfo(value=command),
             )
             if executor is not None:
@@ -328,9 +328,9 @@ def _part(left: Resources, cpus: int, mem: int, ports: int = 0) -> Resources | N
         if kind.name == "ports" and ports:
             begin = amount.bounds[0][0]
             end = min(begin + ports - 1, amount.bounds[0][1])
-            taken += Resources.of(
+            taken += Resources.from_messages(
                 message
-                for one in left.filter(lambda each, kind=kind: each == kind).messages()
+                for one in left.filter(lambda each, kind=kind: each == kind).to_messages()
                 for message in [replace(one, ranges=Value.Ranges((Value.Range(begin, end),)))]
             )
             break
@@ -338,19 +338,19 @@ def _part(left: Resources, cpus: int, mem: int, ports: int = 0) -> Resources | N
 
 
 def _amount(left: Resources, kind: object, wanted: int) -> Resources:
-    (message,) = left.filter(lambda each: each == kind).messages()
-    return Resources.of([replace(message, scalar=Value.Scalar(wanted / 1000))])
+    (message,) = left.filter(lambda each: each == kind).to_messages()
+    return Resources.from_messages([replace(message, scalar=Value.Scalar(wanted / 1000))])
 
 
 def _reservation(left: Resources, role: str) -> list[Offer.Operation]:
     """Reserve some of what is not reserved, or give back what is."""
     dynamic = left.filter(lambda kind: kind.dynamic and not kind.volume)
     if dynamic:
-        return [_Operation(type=_Operation.Type.UNRESERVE, unreserve=_Operation.Unreserve(dynamic.messages()))]
-    free = left.unreserved().filter(lambda kind: kind.name in ("cpus", "mem"))
+        return [_Operation(type=_Operation.Type.UNRESERVE, unreserve=_Operation.Unreserve(dynamic.to_messages()))]
+    free = left.select_unreserved().filter(lambda kind: kind.name in ("cpus", "mem"))
     if not free:
         return []
     reservation = Resource.ReservationInfo(type=Resource.ReservationInfo.Type.DYNAMIC, role=role)
     half = free.map(lambda kind, amount: amount // 2)
     made = push_reservation(half, reservation)
-    return [_Operation(type=_Operation.Type.RESERVE, reserve=_Operation.Reserve(resources=made.messages()))]
+    return [_Operation(type=_Operation.Type.RESERVE, reserve=_Operation.Reserve(resources=made.to_messages()))]

@@ -100,7 +100,7 @@ class SmallCluster:
             self.world.clock.advance(SETTLE_SECONDS)
             if [instance.condition for instance in self.marathon.instances("/bystander")] == [Condition.RUNNING]:
                 return
-        raise AssertionError(self.marathon.diagnoses())
+        raise AssertionError(self.marathon.diagnose_all())
 
 
 @contextmanager

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from mesosctl.runtime.balancing.backends import usable
+from mesosctl.runtime.balancing.backends import select_upstreams
 from mesosctl.runtime.marathon.core import instance_lifecycle
 from mesosctl.runtime.marathon.core.effects import Probe, ProbeResult, Purpose
 from mesosctl.runtime.marathon.core.host_sight import HostSight
@@ -51,7 +51,7 @@ class Clients:
         marathon.note_ingress()
         states = {instance.task_id: marathon.upstream_state(instance) for instance in marathon.instances("/app")}
         upstreams = tuple(Upstream(task, "host", 80, state) for task, state in states.items() if state)
-        self._in_use = {upstream.task for upstream in usable(upstreams, self._in_use)}
+        self._in_use = {upstream.task for upstream in select_upstreams(upstreams, self._in_use)}
 
         if not any(self._is_serving(instance.task_id) for instance in marathon.instances_in_dns("/app")):
             raise ViolationError("the app's DNS name leads to no task that serves")
@@ -138,7 +138,7 @@ def test_no_series_of_cuts_and_failovers_makes_a_request_fail(make_site: MakeSit
     clients.send_requests(150)
     assert [instance.condition for instance in site.marathon.instances("/app")] == [Condition.RUNNING] * 3
     assert site.running() == site.books.running
-    assert site.marathon.diagnosis(site.marathon.specs["/app"]).replaced == ()
+    assert site.marathon.diagnose(site.marathon.specs["/app"]).replaced == ()
 
 
 @pytest.mark.parametrize("mistake", ["forgetting", "blaming the task"])
@@ -176,4 +176,4 @@ def test_a_task_is_forgotten_if_its_host_returns_without_it_under_a_new_master(m
     site.power_on(site.hosts[0])
     site.wait(30)
     assert [instance.condition for instance in site.marathon.instances("/app")] == [Condition.RUNNING] * 3
-    assert site.marathon.diagnosis(site.marathon.specs["/app"]).replaced == ()
+    assert site.marathon.diagnose(site.marathon.specs["/app"]).replaced == ()

@@ -33,7 +33,7 @@ def tasks_that_survive(kind: str, raw: Json) -> int | None:
         except ModelError:
             return None
         cluster.world.clock.advance(SETTLE_SECONDS)
-        cluster.marathon.diagnoses()
+        cluster.marathon.diagnose_all()
         assert cluster.marathon.set_aside() == []
         stored = dict(cluster.marathon.specs)
         cluster.restart()

@@ -80,7 +80,7 @@ def test_none_stops_if_that_is_forbidden_or_would_not_help(raw: Json, change: Js
     with on_three_agents(raw) as cluster:
         cluster.submit("app", raw | change | {"cmd": "new"})
         assert fewest_running(cluster, ("old",)) == raw["instances"]
-        (symptom,) = cluster.marathon.diagnoses()[0].symptoms
+        (symptom,) = cluster.marathon.diagnose_all()[0].symptoms
         assert ("minimumHealthCapacity" in symptom.fix) is blames_old
 
 
@@ -91,7 +91,7 @@ def test_a_broken_release_costs_one_instance_also_under_a_new_leader_and_is_roll
         assert fewest_running(cluster, ("old",)) == 2
         cluster.restart_marathon()
         assert fewest_running(cluster, ("old",)) == 2
-        cluster.marathon.cancel(*cluster.marathon.deploying("/web"))
+        cluster.marathon.cancel(*cluster.marathon.list_deployment_ids("/web"))
         assert fewest_running(cluster, ("old",)) == 2
         assert not cluster.marathon.deployments
 

@@ -70,14 +70,14 @@ class Trial:
             self.cluster.world.clock.advance(1)
             if self.cluster.host.agent and condition():
                 return
-        raise AssertionError((self.cluster.marathon.diagnoses(), self.reserved(), self.operations))
+        raise AssertionError((self.cluster.marathon.diagnose_all(), self.reserved(), self.operations))
 
     def deploy(self, raw: Json, kind: str = "app") -> None:
         self.cluster.submit(kind, raw)
         self.until(lambda: not self.cluster.marathon.deployments)
 
     def cancel(self) -> None:
-        self.cluster.marathon.cancel(*self.cluster.marathon.deploying("/db"))
+        self.cluster.marathon.cancel(*self.cluster.marathon.list_deployment_ids("/db"))
         self.until(lambda: not self.cluster.marathon.deployments)
 
     def reserved(self) -> Json:
@@ -95,7 +95,7 @@ class Trial:
         return {i.task_id: i.app.mem for i in instances if i.condition is Condition.RUNNING}
 
     def message(self) -> str:
-        return self.cluster.marathon.diagnoses()[0].message
+        return self.cluster.marathon.diagnose_all()[0].message
 
 
 @contextmanager
@@ -116,7 +116,7 @@ def deployed(raw: Json = SMALL, kind: str = "app", **settings: Any) -> Iterator[
             as_step(marathons._Effects, "persist"),
             as_step(marathons._Effects, "kill"),
             as_step(marathons._Effects, "accept", trial.accepted),
-            as_step(accept_offers, "convert"),
+            as_step(accept_offers, "convert_agent_resources"),
             as_step(AgentProcess, "keep_volumes", trial.checkpointed),
         ):
             trial.deploy(raw, kind)
@@ -186,13 +186,13 @@ def test_without_room_nothing_stops(raw: Json, words: str) -> None:
     with deployed() as trial:
         before, marathon = trial.running(), trial.cluster.marathon
         trial.cluster.submit("app", raw)
-        trial.until(lambda: marathon.diagnoses()[0].deploying.stuck)
+        trial.until(lambda: marathon.diagnose_all()[0].deploying.stuck)
         assert trial.message() == f"no room on h1, which has its volume: {words}"
-        assert marathon.residents.view(*marathon.instances()).resizing
+        assert marathon.residents.describe(*marathon.instances()).resizing
         trial.cancel()
         assert (trial.running(), trial.operations) == (before, {})
         assert defined_sizes(marathon.apps["/db"]) == {"data": 64}
-        assert not marathon.residents.view(*marathon.instances()).resizing
+        assert not marathon.residents.describe(*marathon.instances()).resizing
 
 
 def test_an_agent_that_offers_nothing_has_no_room() -> None:
@@ -231,9 +231,9 @@ def test_a_volume_without_a_recorded_size_grows() -> None:
     with deployed() as trial:
         store = trial.cluster.framework.store
         (key,) = (key for key in store if key.startswith(records.INSTANCE))
-        stored = records.read(store[key], records.StoredInstance)
+        stored = records.decode_value(store[key], records.StoredInstance)
         volumes = tuple(VolumeRecord(volume.path, volume.id) for volume in stored.reservation.volumes)
-        store[key] = records.write(replace(stored, reservation=replace(stored.reservation, volumes=volumes)))
+        store[key] = records.encode_value(replace(stored, reservation=replace(stored.reservation, volumes=volumes)))
         trial.cluster.restart_marathon()
         succeed(trial)
         assert trial.operations[_Type.RESERVE] == 1
@@ -271,10 +271,10 @@ def test_a_pod_grows() -> None:
 
 def test_it_returns_to_its_old_size_if_the_master_refuses_to_grow_it(monkeypatch: pytest.MonkeyPatch) -> None:
     with deployed() as trial:
-        monkeypatch.setattr(accept_offers, "problem_of_permission", lambda asked, _: asked.grow_volume and "no")
+        monkeypatch.setattr(accept_offers, "validate_permission", lambda asked, _: asked.grow_volume and "no")
         trial.cluster.submit("app", database({"data": 128}))
         trial.until(lambda: trial.message() == "the master does not carry out GROW_VOLUME on h1")
-        trial.until(lambda: trial.cluster.marathon.diagnoses()[0].deploying.stuck)
+        trial.until(lambda: trial.cluster.marathon.diagnose_all()[0].deploying.stuck)
         assert trial.operations[_Type.GROW_VOLUME] < 10  # one for each allocation, and no busy loop
         trial.cancel()
         trial.until(lambda: trial.reserved() == RESERVED_SMALL and trial.running())

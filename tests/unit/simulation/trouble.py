@@ -209,7 +209,7 @@ def _maintain(cluster: Cluster) -> None:
 
 def _machines_down(cluster: Cluster) -> None:
     def work(master, agent) -> None:
-        machines = tuple(each.id for each in master.maintenance.status().draining_machines[:1])
+        machines = tuple(each.id for each in master.maintenance.build_status().draining_machines[:1])
         master.commit(master.maintenance.start(machines))
 
     _operate(cluster, work)
@@ -218,7 +218,7 @@ def _machines_down(cluster: Cluster) -> None:
 def _machines_up(cluster: Cluster) -> None:
     _operate(
         cluster,
-        lambda master, agent: master.commit(master.maintenance.stop(master.maintenance.status().down_machines)),
+        lambda master, agent: master.commit(master.maintenance.stop(master.maintenance.build_status().down_machines)),
     )
 
 
@@ -231,23 +231,25 @@ def _reserve(cluster: Cluster) -> None:
         if agent is None:
             return
         dynamic = agent.total.filter(lambda kind: kind.dynamic and not kind.volume)
-        disk, volumes = dynamic.named("disk"), agent.total.persistent_volumes()
+        disk, volumes = dynamic.select_by_name("disk"), agent.total.persistent_volumes()
         choice = world.random.random()
         if volumes and choice < 0.4:
-            operation = _Operation(type=_Operation.Type.DESTROY, destroy=_Operation.Destroy(volumes.messages()))
+            operation = _Operation(type=_Operation.Type.DESTROY, destroy=_Operation.Destroy(volumes.to_messages()))
         elif disk and choice < 0.6:
-            (message,) = disk.messages()
+            (message,) = disk.to_messages()
             persistence = Resource.DiskInfo.Persistence(id=f"v{world.random.randrange(10**6)}")
             info = Resource.DiskInfo(persistence=persistence, volume=Volume(mode=Volume.Mode.RW, container_path="v"))
             create = _Operation.Create((replace(message, disk=info),))
             operation = _Operation(type=_Operation.Type.CREATE, create=create)
         elif dynamic and choice < 0.5:
-            operation = _Operation(type=_Operation.Type.UNRESERVE, unreserve=_Operation.Unreserve(dynamic.messages()))
+            operation = _Operation(
+                type=_Operation.Type.UNRESERVE, unreserve=_Operation.Unreserve(dynamic.to_messages())
+            )
         else:
             info = Resource.ReservationInfo(type=Resource.ReservationInfo.Type.DYNAMIC, role="r")
             wanted = push_reservation(Resources.parse("cpus:1;mem:64;disk:32"), info)
             operation = _Operation(
-                type=_Operation.Type.RESERVE, reserve=_Operation.Reserve(resources=wanted.messages())
+                type=_Operation.Type.RESERVE, reserve=_Operation.Reserve(resources=wanted.to_messages())
             )
         master.reservations.perform(agent_id, operation)
 

@@ -40,20 +40,20 @@ class Holding(msgspec.Struct, frozen=True):
     """The part of `cpus`, and of `cpus_limit`, that the agent adds for a command executor. It was not in any offer."""
 
 
-def holding(executor: ExecutorRecord) -> Holding:
+def compute_holding(executor: ExecutorRecord) -> Holding:
     """Return the resources and limits of an executor's container, with its current tasks."""
-    held = executor.held()
+    held = executor.sum_resources()
     return Holding(
         cpus=held.scalar("cpus"),
         memory=int(held.scalar("mem") * MB),
         disk=int(held.scalar("disk") * MB),
-        cpus_limit=_limit(executor, "cpus"),
-        memory_limit=None if (limit := _limit(executor, "mem")) is None else limit * MB,
+        cpus_limit=_sum_limits(executor, "cpus"),
+        memory_limit=None if (limit := _sum_limits(executor, "mem")) is None else limit * MB,
         executor_cpus=executor.own_resources.scalar("cpus") if executor.is_command else 0.0,
     )
 
 
-def holding_of(resources: Resources, limits: Mapping[str, Value.Scalar]) -> Holding:
+def compute_nested_holding(resources: Resources, limits: Mapping[str, Value.Scalar]) -> Holding:
     """Return the resources and limits of a nested container that has cgroups of its own."""
     memory = limit_of(limits, "mem")
     return Holding(
@@ -65,12 +65,12 @@ def holding_of(resources: Resources, limits: Mapping[str, Value.Scalar]) -> Hold
     )
 
 
-def used_of(name: str, amount: int) -> tuple[Resource, ...]:
+def make_used_resource(name: str, amount: int) -> tuple[Resource, ...]:
     """Return the bytes of `mem` or `disk` that a container has used as a Mesos resource in MB, for a task status."""
     return (Resource(name=name, type=Value.Type.SCALAR, scalar=Value.Scalar(float(amount // MB))),)
 
 
-def _limit(executor: ExecutorRecord, name: str) -> float | None:
+def _sum_limits(executor: ExecutorRecord, name: str) -> float | None:
     """Return the container's limit for `cpus` or `mem`, or None if none of its tasks sets one.
 
     It is the sum over the executor and its tasks. Whichever has no limit contributes the amount that it requested.
@@ -108,10 +108,10 @@ class Containerizer(Protocol):
     async def clean_up(self, container_id: str) -> None:
         """Kill and remove what is left of a container."""
 
-    def limitation(self, container_id: str) -> Ending | None:
+    def find_exceeded_limit(self, container_id: str) -> Ending | None:
         """Return the resource limit that a container has exceeded, or None."""
 
-    async def usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
+    async def read_usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
         """Return the resource usage of the containers by id, as far as it can be read. `timestamp` is left at 0."""
 
     def metrics(self) -> dict[str, float]:
@@ -140,25 +140,25 @@ class Isolator:
     def update(self, container_id: str, held: Holding) -> None:
         """Set the limits to these resources. Raises OSError."""
 
-    def nest(self, name: str, held: Holding | None) -> None:
+    def prepare_nested(self, name: str, held: Holding | None) -> None:
         """Prepare a nested container, with limits of its own if `held` is given. Raises OSError.
 
         `name` identifies the container and its parents (see `cgroups.group_name`).
         """
 
-    def cgroups(self, name: str) -> list[str]:
+    def list_cgroups(self, name: str) -> list[str]:
         """Return the directories of the cgroups that a new process of a container must join."""
         return []
 
-    def processes(self, name: str) -> set[int] | None:
+    def list_processes(self, name: str) -> set[int] | None:
         """Return all processes of a container, or None if this isolator does not track them."""
         return None
 
-    def limitation(self, container_id: str) -> Ending | None:
+    def find_exceeded_limit(self, container_id: str) -> Ending | None:
         """Return the resource limit that the container has exceeded, or None."""
         return None
 
-    def usage(self, container_id: str) -> Json:
+    def read_usage(self, container_id: str) -> Json:
         """Return the fields of the container's ResourceStatistics that this isolator knows.
 
         This is called in another thread. Raises OSError.
@@ -180,6 +180,6 @@ class Isolator:
     def hand_over(self) -> None:
         """Prepare the containers for the next agent process, which may be of an earlier release. Called on exit."""
 
-    def orphans(self, container_ids: set[str]) -> set[str]:
+    def find_orphans(self, container_ids: set[str]) -> set[str]:
         """Return the ids of the containers that the previous agent prepared, except `container_ids`. Raises OSError."""
         return set()

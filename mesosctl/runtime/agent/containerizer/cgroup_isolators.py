@@ -13,10 +13,10 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.agent.containerizer.base import MB, Holding, Isolator, Json, used_of
+from mesosctl.runtime.agent.containerizer.base import MB, Holding, Isolator, Json, make_used_resource
 from mesosctl.runtime.agent.containerizer.cgroups import NESTED, ContainerGroups
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord
-from mesosctl.runtime.process.control_groups import cpu_weight, memory_statistics
+from mesosctl.runtime.process.control_groups import cpu_weight, read_memory_statistics
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskStatus
 
@@ -45,20 +45,20 @@ class CgroupIsolator(Isolator):
 
     def update(self, container_id: str, held: Holding) -> None:
         if self._held.get(container_id) != held and self._main.governs(container_id):
-            self.limit(container_id, held, first=container_id not in self._held)
+            self.set_limits(container_id, held, first=container_id not in self._held)
             self._held[container_id] = held
 
-    def limit(self, container_id: str, held: Holding, *, first: bool) -> None:
+    def set_limits(self, container_id: str, held: Holding, *, first: bool) -> None:
         """Write a container's limits to its cgroup. `first` is true for a new group. Raises OSError."""
 
-    def nest(self, name: str, held: Holding | None) -> None:
+    def prepare_nested(self, name: str, held: Holding | None) -> None:
         if held and self._main.path(name).parent.is_dir() and self._main.governs(name):
             for groups in self._groups:
                 groups.create_limited(name)
-            self.limit(name, held, first=True)
+            self.set_limits(name, held, first=True)
 
-    def cgroups(self, name: str) -> list[str]:
-        return [path for groups in self._groups if (path := groups.joined_by(name))]
+    def list_cgroups(self, name: str) -> list[str]:
+        return [path for groups in self._groups if (path := groups.find_group_to_join(name))]
 
     def destroy(self, container_id: str) -> None:
         for groups in self._groups:
@@ -73,20 +73,20 @@ class CgroupIsolator(Isolator):
     def adopt(self, executor: ExecutorRecord, held: Holding) -> None:
         self._held[executor.container_id] = held
 
-    def orphans(self, container_ids: set[str]) -> set[str]:
-        return {name for groups in self._groups for name in groups.names()} - container_ids
+    def find_orphans(self, container_ids: set[str]) -> set[str]:
+        return {name for groups in self._groups for name in groups.list_container_ids()} - container_ids
 
 
 class ProcessTracker(CgroupIsolator):
     """Keeps all processes of a container in one cgroup, which they cannot leave by forking or by starting a session."""
 
-    def nest(self, name: str, held: Holding | None) -> None:
+    def prepare_nested(self, name: str, held: Holding | None) -> None:
         # A parent that was started by an earlier release has no group.
         if self._main.path(name).parent.is_dir():
             self._main.create(name)
 
-    def processes(self, name: str) -> set[int] | None:
-        return set(self._main.processes(name)) if self._main.path(name).is_dir() else None
+    def list_processes(self, name: str) -> set[int] | None:
+        return set(self._main.list_processes(name)) if self._main.path(name).is_dir() else None
 
 
 class CpuIsolator(CgroupIsolator):
@@ -121,10 +121,10 @@ class CpuIsolator(CgroupIsolator):
             with suppress(OSError):
                 self.update(container_id, replace(self._held[container_id], executor_cpus=0.0))
 
-    def limit(self, container_id: str, held: Holding, *, first: bool) -> None:
+    def set_limits(self, container_id: str, held: Holding, *, first: bool) -> None:
         """Set a container's CPU weight from its cpus, and a quota if it has a limit."""
         if self._main.is_in_slice(container_id):
-            held = _as_in_docker(held)
+            held = _without_executor_cpus(held)
 
         default_ceiling = held.cpus if self._enable_cfs else math.inf
         ceiling = default_ceiling if held.cpus_limit is None else held.cpus_limit
@@ -142,15 +142,15 @@ class CpuIsolator(CgroupIsolator):
             write(container_id, "cpu.cfs_period_us", PERIOD_MICROSECONDS)
             write(container_id, "cpu.cfs_quota_us", quota or -1)
 
-    def usage(self, container_id: str) -> Json:
+    def read_usage(self, container_id: str) -> Json:
         """Return the container's CPU times in seconds, and how often and how long it was throttled."""
-        throttling = self._main.numbers(container_id, "cpu.stat")
+        throttling = self._main.read_numbers(container_id, "cpu.stat")
         if self._main.version == 2:
             user, system = throttling["user_usec"] / 1e6, throttling["system_usec"] / 1e6
             throttled = throttling.get("throttled_usec", 0) / 1e6
         else:
             ticks = os.sysconf("SC_CLK_TCK")
-            times = self._groups[-1].numbers(container_id, "cpuacct.stat")
+            times = self._groups[-1].read_numbers(container_id, "cpuacct.stat")
             user, system = times["user"] / ticks, times["system"] / ticks
             throttled = throttling["throttled_time"] / 1e9
 
@@ -163,7 +163,7 @@ class CpuIsolator(CgroupIsolator):
         }
 
 
-def _as_in_docker(held: Holding) -> Holding:
+def _without_executor_cpus(held: Holding) -> Holding:
     """Return the holding without the cpus that were added for the command executor, unless it has no others.
 
     This makes the task's weight comparable with that of Docker containers. A task with 0.1 cpus would otherwise get
@@ -183,19 +183,19 @@ class MemoryIsolator(CgroupIsolator):
         self._nested: dict[str, list[str]] = {}
         """For each top-level container, the groups of its nested containers that may have limits of their own."""
 
-    def limit(self, container_id: str, held: Holding, *, first: bool) -> None:
+    def set_limits(self, container_id: str, held: Holding, *, first: bool) -> None:
         """Set or raise a container's memory limit, and its swap limit if it has one. A limit is never lowered."""
         hard = held.memory_limit if held.memory_limit is not None else held.memory
         amount = None if hard == math.inf else max(int(hard), MIN_MEMORY)
         if self._main.version == 2:
-            if first or self._grows(container_id, amount, "memory.max"):
+            if first or self._would_raise_limit(container_id, amount, "memory.max"):
                 self._main.write(container_id, "memory.max", "max" if amount is None else amount)
                 if self._has_swap_limit(container_id, "memory.swap.max", first=first):
                     self._main.write(container_id, "memory.swap.max", "max" if amount is None else amount)
             return
 
         self._main.write(container_id, "memory.soft_limit_in_bytes", max(held.memory, MIN_MEMORY))
-        if first or self._grows(container_id, amount, "memory.limit_in_bytes"):
+        if first or self._would_raise_limit(container_id, amount, "memory.limit_in_bytes"):
             limits = [("memory.limit_in_bytes", -1 if amount is None else amount)]
             if self._has_swap_limit(container_id, "memory.memsw.limit_in_bytes", first=first):
                 limits.append(("memory.memsw.limit_in_bytes", -1 if amount is None else 2 * amount))
@@ -217,7 +217,7 @@ class MemoryIsolator(CgroupIsolator):
         current = self._main.read(container_id, name).strip()
         return current != "max" and int(current) < _NO_LIMIT
 
-    def _grows(self, container_id: str, amount: int | None, name: str) -> bool:
+    def _would_raise_limit(self, container_id: str, amount: int | None, name: str) -> bool:
         """Check whether `amount` (None for unlimited) is above the current limit in the cgroup file `name`.
 
         As in Mesos, a limit is never lowered, because the kernel could then kill a process for memory that it was
@@ -226,8 +226,8 @@ class MemoryIsolator(CgroupIsolator):
         current = self._main.read(container_id, name).strip()
         return current != "max" and (amount is None or amount > int(current))
 
-    def nest(self, name: str, held: Holding | None) -> None:
-        super().nest(name, held)
+    def prepare_nested(self, name: str, held: Holding | None) -> None:
+        super().prepare_nested(name, held)
         if held:
             self._nested.setdefault(name.partition("/")[0], []).append(name)
 
@@ -241,19 +241,19 @@ class MemoryIsolator(CgroupIsolator):
         self._nested.pop(container_id, None)
         return super().clean_up(container_id)
 
-    def limitation(self, container_id: str) -> Ending | None:
+    def find_exceeded_limit(self, container_id: str) -> Ending | None:
         for name in self._nested.get(container_id, ()):
             with suppress(OSError):
-                if ending := self._limitation(name):
+                if ending := self._find_oom_kill(name):
                     return ending
-        return self._limitation(container_id)
+        return self._find_oom_kill(container_id)
 
-    def _limitation(self, container_id: str) -> Ending | None:
+    def _find_oom_kill(self, container_id: str) -> Ending | None:
         """Return the reason for ending a container if the kernel has killed a process in its cgroup for lack of
         memory.
         """
         events_file = "memory.events" if self._main.version == 2 else "memory.oom_control"
-        if not self._main.numbers(container_id, events_file).get("oom_kill"):
+        if not self._main.read_numbers(container_id, events_file).get("oom_kill"):
             return None
 
         limit_file, peak_file = (
@@ -262,18 +262,18 @@ class MemoryIsolator(CgroupIsolator):
             else ("memory.limit_in_bytes", "memory.max_usage_in_bytes")
         )
 
-        text = f"Memory limit exceeded: Requested: {self._megabytes(container_id, limit_file)}"
+        text = f"Memory limit exceeded: Requested: {self._format_megabytes(container_id, limit_file)}"
         used: tuple[Resource, ...] = ()
         with suppress(OSError):  # older kernels have no peak
-            text += f" Maximum Used: {self._megabytes(container_id, peak_file)}"
-            used = used_of("mem", int(self._main.read(container_id, peak_file)))
+            text += f" Maximum Used: {self._format_megabytes(container_id, peak_file)}"
+            used = make_used_resource("mem", int(self._main.read(container_id, peak_file)))
         return Ending(TaskStatus.Reason.REASON_CONTAINER_LIMITATION_MEMORY, text, used)
 
-    def _megabytes(self, container_id: str, name: str) -> str:
+    def _format_megabytes(self, container_id: str, name: str) -> str:
         value = self._main.read(container_id, name).strip()
         return f"{int(value) // MB}MB" if value.isdigit() else "unlimited"
 
-    def usage(self, container_id: str) -> Json:
+    def read_usage(self, container_id: str) -> Json:
         usage_file, limit_file = (
             ("memory.current", "memory.max")
             if self._main.version == 2
@@ -283,7 +283,7 @@ class MemoryIsolator(CgroupIsolator):
         return {
             "mem_total_bytes": int(self._main.read(container_id, usage_file)),
             "mem_limit_bytes": int(limit) if limit.isdigit() else None,
-            **memory_statistics(self._main.path(container_id)),
+            **read_memory_statistics(self._main.path(container_id)),
         }
 
 
@@ -297,12 +297,12 @@ class PidsIsolator(CgroupIsolator):
         super().__init__(groups)
         self._most = most
 
-    def limit(self, container_id: str, held: Holding, *, first: bool) -> None:
+    def set_limits(self, container_id: str, held: Holding, *, first: bool) -> None:
         if first and self._most:
             self._main.write(container_id, "pids.max", self._most)
 
-    def usage(self, container_id: str) -> Json:
+    def read_usage(self, container_id: str) -> Json:
         return {
-            "processes": sum(1 for _ in self._main.processes(container_id)),
+            "processes": sum(1 for _ in self._main.list_processes(container_id)),
             "threads": int(self._main.read(container_id, "pids.current")),
         }

@@ -22,7 +22,7 @@ from pathlib import Path
 from mesosctl.runtime.agent.containerizer.task_slice import slice_name
 from mesosctl.runtime.agent.host import agent_key
 from mesosctl.runtime.agent.trees import TreeEntry, walk_tree
-from mesosctl.runtime.process.control_groups import numbers
+from mesosctl.runtime.process.control_groups import read_counters
 
 _MOUNTS = Path("/proc/self/mountinfo")
 NESTED = "nested-"
@@ -38,7 +38,7 @@ class Hierarchy:
     version: int
 
 
-def hierarchies(mountinfo: str, below: str) -> dict[str, Hierarchy]:
+def parse_hierarchies(mountinfo: str, below: str) -> dict[str, Hierarchy]:
     """Return, for each usable controller, its hierarchy among those that are mounted at or below the path `below`.
 
     `mountinfo` is the content of /proc/self/mountinfo (see proc(5)).
@@ -62,12 +62,12 @@ def hierarchies(mountinfo: str, below: str) -> dict[str, Hierarchy]:
     return by_controller
 
 
-def host_hierarchies(below: str) -> dict[str, Hierarchy]:
+def find_host_hierarchies(below: str) -> dict[str, Hierarchy]:
     """Return this host's hierarchy for each controller, among those mounted at or below `below`. Raises OSError."""
-    return hierarchies(_MOUNTS.read_text(), below)
+    return parse_hierarchies(_MOUNTS.read_text(), below)
 
 
-def tracking_hierarchy(below: str) -> Hierarchy | None:
+def find_tracking_hierarchy(below: str) -> Hierarchy | None:
     """Return a hierarchy whose groups can hold processes without limiting them, or None. Raises OSError.
 
     That is the one of the v1 controller `freezer`, or else the v2 hierarchy.
@@ -75,7 +75,7 @@ def tracking_hierarchy(below: str) -> Hierarchy | None:
     mountinfo = _MOUNTS.read_text()
     unified = (Path(line.split()[4]) for line in mountinfo.splitlines() if " - cgroup2 " in line)
     fallback = next((Hierarchy(path, 2) for path in unified if path.is_relative_to(below)), None)
-    return hierarchies(mountinfo, below).get("freezer", fallback)
+    return parse_hierarchies(mountinfo, below).get("freezer", fallback)
 
 
 def group_name(ids: Sequence[str]) -> str:
@@ -158,7 +158,7 @@ class ContainerGroups:
             parent.joinpath("cgroup.subtree_control").write_text(f"+{self._controller}")
         self.create(name)
 
-    def joined_by(self, name: str) -> str | None:
+    def find_group_to_join(self, name: str) -> str | None:
         """Return the directory of the group that a new process of a container should join, or None if there is none.
 
         That is the container's own group, or else that of its closest ancestor.
@@ -170,7 +170,7 @@ class ContainerGroups:
         leaf = self.path(name) / _LEAF
         return str(leaf if leaf.is_dir() else leaf.parent)
 
-    def names(self) -> set[str]:
+    def list_container_ids(self) -> set[str]:
         """Return the ids of all top-level containers of this agent that have a group."""
         own = {group.name for group in self._own_parent.glob("*") if group.is_dir()}
         return own | {group.name.partition("-")[2] for group in self._slice.glob(f"{self._agent}-*")}
@@ -181,11 +181,11 @@ class ContainerGroups:
     def read(self, container_id: str, name: str) -> str:
         return self.path(container_id).joinpath(name).read_text()
 
-    def numbers(self, container_id: str, name: str) -> dict[str, int]:
+    def read_numbers(self, container_id: str, name: str) -> dict[str, int]:
         """Parse a file of a container's group that has a key and a number on each line, such as `cpu.stat`."""
-        return numbers(self.path(container_id) / name)
+        return read_counters(self.path(container_id) / name)
 
-    def processes(self, container_id: str) -> Iterator[int]:
+    def list_processes(self, container_id: str) -> Iterator[int]:
         """Yield the pids in a container's group and in its subgroups."""
         with suppress(FileNotFoundError):
             for entry in walk_tree(self.path(container_id), on_error=lambda error: None):
@@ -193,7 +193,7 @@ class ContainerGroups:
                     yield from _read_pids(entry)
 
     def kill(self, container_id: str) -> None:
-        for pid in self.processes(container_id):
+        for pid in self.list_processes(container_id):
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
 

@@ -7,7 +7,7 @@ import logging
 from contextlib import suppress
 from dataclasses import dataclass
 
-from mesosctl.runtime.agent.containerizer.base import MB, Holding, Isolator, Json, used_of
+from mesosctl.runtime.agent.containerizer.base import MB, Holding, Isolator, Json, make_used_resource
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord
 from mesosctl.runtime.agent.trees import measure_tree
 from mesosctl.runtime.background import keep_running, skip_on_failure
@@ -31,7 +31,7 @@ class DiskIsolator(Isolator):
         self._interval = interval
         self._enforce = enforce
         self._sandboxes: dict[str, _Sandbox] = {}
-        self._look: asyncio.Task[None] | None = None
+        self._measuring_task: asyncio.Task[None] | None = None
 
     def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
         self.adopt(executor, held)
@@ -39,8 +39,8 @@ class DiskIsolator(Isolator):
 
     def adopt(self, executor: ExecutorRecord, held: Holding) -> None:
         self._sandboxes[executor.container_id] = _Sandbox(executor.directory, held.disk)
-        if self._look is None:
-            self._look = keep_running(self._measure)
+        if self._measuring_task is None:
+            self._measuring_task = keep_running(self._keep_measuring)
 
     def update(self, container_id: str, held: Holding) -> None:
         if sandbox := self._sandboxes.get(container_id):
@@ -50,22 +50,24 @@ class DiskIsolator(Isolator):
         self._sandboxes.pop(container_id, None)
         return True
 
-    def limitation(self, container_id: str) -> Ending | None:
+    def find_exceeded_limit(self, container_id: str) -> Ending | None:
         sandbox = self._sandboxes.get(container_id)
         if sandbox is None or not self._enforce or not sandbox.limit or sandbox.used <= sandbox.limit:
             return None
         text = f"Disk usage ({sandbox.used // MB}MB) exceeds quota ({sandbox.limit // MB}MB)"
-        return Ending(TaskStatus.Reason.REASON_CONTAINER_LIMITATION_DISK, text, used_of("disk", sandbox.used))
+        return Ending(
+            TaskStatus.Reason.REASON_CONTAINER_LIMITATION_DISK, text, make_used_resource("disk", sandbox.used)
+        )
 
-    def usage(self, container_id: str) -> Json:
+    def read_usage(self, container_id: str) -> Json:
         sandbox = self._sandboxes.get(container_id)
         return {"disk_used_bytes": sandbox.used, "disk_limit_bytes": sandbox.limit} if sandbox else {}
 
-    async def _measure(self) -> None:
+    async def _keep_measuring(self) -> None:
         """Measure all sandboxes at each interval, until there are no containers left."""
         while self._sandboxes:
             await asyncio.sleep(self._interval)
             for sandbox in list(self._sandboxes.values()):
                 with skip_on_failure(log, f"measure {sandbox.directory}"), suppress(FileNotFoundError):
                     sandbox.used = (await asyncio.to_thread(measure_tree, sandbox.directory)).bytes
-        self._look = None
+        self._measuring_task = None

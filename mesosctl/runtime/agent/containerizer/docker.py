@@ -21,15 +21,15 @@ from pathlib import Path
 
 import msgspec
 
-from mesosctl.runtime.agent.container_proxy import container_proxy
-from mesosctl.runtime.agent.containerizer.base import MB, Holding, Json, holding
-from mesosctl.runtime.agent.containerizer.docker_user import unprivileged_user
-from mesosctl.runtime.agent.containerizer.login import find_login, login_of_task
+from mesosctl.runtime.agent.container_proxy import read_container_proxy
+from mesosctl.runtime.agent.containerizer.base import MB, Holding, Json, compute_holding
+from mesosctl.runtime.agent.containerizer.docker_user import choose_unprivileged_user
+from mesosctl.runtime.agent.containerizer.login import find_login, find_task_login
 from mesosctl.runtime.agent.containerizer.memory_protection import unprotect_group
 from mesosctl.runtime.agent.containerizer.task_slice import declare_slice, slice_name
 from mesosctl.runtime.agent.docker_garbage import DockerGarbage
 from mesosctl.runtime.agent.engine_watch import EngineWatch
-from mesosctl.runtime.agent.environment import configured_variables
+from mesosctl.runtime.agent.environment import parse_configured_variables
 from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.image_pruning import ImagePruner
 from mesosctl.runtime.agent.private_images import PrivateImages
@@ -38,11 +38,11 @@ from mesosctl.runtime.agent.sandbox import open_output
 from mesosctl.runtime.agent.secret_files import SecretFiles
 from mesosctl.runtime.agent.shares import PULLS, Shares, owner_of
 from mesosctl.runtime.agent.volume_owner import give_volumes
-from mesosctl.runtime.agent.volumes import bind_volumes, volume_paths
+from mesosctl.runtime.agent.volumes import make_volume_binds, volume_paths
 from mesosctl.runtime.background import keep_running, skip_on_failure, start_one_off
 from mesosctl.runtime.clock import Clock
-from mesosctl.runtime.container_info import docker_image, in_docker
-from mesosctl.runtime.container_rights import wanted_user
+from mesosctl.runtime.container_info import docker_image, runs_in_docker
+from mesosctl.runtime.container_rights import find_preferred_user
 from mesosctl.runtime.docker.answers import ContainerSummary, EngineInfo
 from mesosctl.runtime.docker.cpu_weight import correct_weight
 from mesosctl.runtime.docker.create import (
@@ -50,17 +50,17 @@ from mesosctl.runtime.docker.create import (
     NAME_PREFIX,
     ContainerPlace,
     SharedGroup,
+    build_limits,
     create_request,
-    docker_info,
-    limits_of,
+    get_docker_info,
 )
 from mesosctl.runtime.docker.engine import Engine, EngineAway, EngineError
 from mesosctl.runtime.docker.image_accounts import ImageAccounts, read_accounts
-from mesosctl.runtime.executor.docker import task_request
+from mesosctl.runtime.executor.docker import build_task_request
 from mesosctl.runtime.flags.agent import AgentFlags
-from mesosctl.runtime.names.published import container_resolver
-from mesosctl.runtime.posix_acl import let_read
-from mesosctl.runtime.process.control_groups import container_group, memory_statistics
+from mesosctl.runtime.names.published import read_container_resolver
+from mesosctl.runtime.posix_acl import grant_read_access
+from mesosctl.runtime.process.control_groups import find_container_group, read_memory_statistics
 from mesosctl.runtime.process.spawn import CUSTOM_EXECUTOR, DOCKER_PLACE, SpawnRequest
 from mesosctl.runtime.process.user import ROOT, Ids, has_account, ids_of
 from mesosctl.runtime.protocol.codec import encode
@@ -119,7 +119,7 @@ class DockerContainerizer:
             self.engine, self.images, flags.work_dir, partial(_images_of, executors), clock.monotonic
         )
         self._secrets = SecretFiles(flags.work_dir, flags.runtime_dir)
-        self._variables = configured_variables(flags.executor_environment_variables)
+        self._variables = parse_configured_variables(flags.executor_environment_variables)
 
         self._updating = asyncio.Lock()
         self._pulls = Timings()
@@ -134,7 +134,7 @@ class DockerContainerizer:
         """Background tasks that wait for the engine to come back."""
 
     def supports(self, container: ContainerInfo | None) -> bool:
-        return in_docker(container)
+        return runs_in_docker(container)
 
     async def launch(self, executor: ExecutorRecord, environment: Mapping[str, str]) -> None:
         await self.watch.require_engine()
@@ -156,25 +156,25 @@ class DockerContainerizer:
         assert container is not None
         try:
             # A leftover container may still be using the volume of this task.
-            await self._end_leftovers()
-            place = await self._with_log_limits(self._place(executor))
+            await self._kill_leftovers()
+            place = await self._with_log_limits(self._make_place(executor))
             place = msgspec.structs.replace(place, has_cgroup_v2=(await self._engine_info()).has_cgroup_v2)
             if self._flags.enforce_container_cpus:
-                place = msgspec.structs.replace(place, shared_group=await self._shared_group())
+                place = msgspec.structs.replace(place, shared_group=await self._find_shared_group())
 
             # The requests are built only so that an invalid task fails before its image is pulled.
             if executor.is_command:
-                task_request(place, next(executor.tasks()).info)
+                build_task_request(place, next(executor.tasks()).info)
             else:
                 variables[CUSTOM_EXECUTOR] = encode(executor.info).decode()
                 create_request(place, container, executor.info.command or CommandInfo(shell=False))
 
-            docker = docker_info(container)
-            async with self.images.using(docker.image, executor.info.framework_id):
-                await self._provide(docker, executor)
+            docker = get_docker_info(container)
+            async with self.images.use_image(docker.image, executor.info.framework_id):
+                await self._ensure_image(docker, executor)
 
             if container.type is ContainerInfo.Type.MESOS:
-                place = await self._as_in_mesos(place, docker.image, executor.user)
+                place = await self._with_mesos_defaults(place, docker.image, executor.user)
             place = await self._with_user(place, container, executor)
             variables[DOCKER_PLACE] = msgspec.json.encode(place).decode()
         except (EngineError, OSError, ValueError, LookupError) as error:
@@ -182,14 +182,14 @@ class DockerContainerizer:
 
         self._fork_server.launch(SpawnRequest(executor.container_id, executor.directory, variables))
 
-    def _place(self, executor: ExecutorRecord) -> ContainerPlace:
+    def _make_place(self, executor: ExecutorRecord) -> ContainerPlace:
         """Return the basic settings of an executor's container: name, limits, mounts and variables.
 
         This also writes the files of the container's secret volumes.
         """
         # A command executor runs outside the container, so its own resources are not added to the limits.
         executor_resources = executor.info.resources if not executor.is_command else ()
-        held = Resources.of(
+        held = Resources.from_messages(
             [*executor_resources, *(resource for task in executor.tasks() for resource in task.info.resources)]
         )
 
@@ -202,10 +202,10 @@ class DockerContainerizer:
             cpus=held.scalar("cpus"),
             mem=held.scalar("mem"),
             enable_cfs=self._flags.cgroups_enable_cfs,
-            binds=tuple(bind_volumes(self._flags.work_dir, self._flags.sandbox_directory, executor.resources())),
+            binds=tuple(make_volume_binds(self._flags.work_dir, self._flags.sandbox_directory, executor.resources())),
             variables=self._shared_variables(executor),
             secret_files=self._secrets.write(executor.container_id, executor.info.container, None, for_docker=True),
-            resolver=container_resolver(),
+            resolver=read_container_resolver(),
             process_limit=self._flags.task_process_limit,
         )
 
@@ -214,9 +214,9 @@ class DockerContainerizer:
         commands = (executor.info.command, *(task.info.command for task in executor.tasks()))
         environments = (command.environment for command in commands if command and command.environment)
         own_names = (variable.name for environment in environments for variable in environment.variables)
-        return container_proxy([*own_names, *self._variables]) | self._variables
+        return read_container_proxy([*own_names, *self._variables]) | self._variables
 
-    async def _as_in_mesos(self, place: ContainerPlace, image: str, user: str | None) -> ContainerPlace:
+    async def _with_mesos_defaults(self, place: ContainerPlace, image: str, user: str | None) -> ContainerPlace:
         """Return the settings for a container of type MESOS that has a Docker image.
 
         It runs as the task's user, and in the sandbox unless its image sets a working directory.
@@ -224,7 +224,7 @@ class DockerContainerizer:
         return msgspec.structs.replace(
             place,
             user=str(ids_of(user)) if user else None,
-            working_directory=await self.engine.working_directory(image) or place.mapped_sandbox,
+            working_directory=await self.engine.get_working_directory(image) or place.mapped_sandbox,
         )
 
     async def _with_user(
@@ -235,9 +235,9 @@ class DockerContainerizer:
         For a container that is marked "never root" (see `container_rights.py`), the returned settings name that user.
         Nothing is done if the agent is not root, or if the container has no volumes and needs no user from its image.
         """
-        docker, command = docker_info(container), executor.info.command or CommandInfo(shell=False)
+        docker, command = get_docker_info(container), executor.info.command or CommandInfo(shell=False)
         volumes = volume_paths(self._flags.work_dir, executor.resources())
-        preferred_user = wanted_user((parameter.key, parameter.value) for parameter in docker.parameters)
+        preferred_user = find_preferred_user((parameter.key, parameter.value) for parameter in docker.parameters)
         if docker.network is ContainerInfo.DockerInfo.Network.HOST or executor.user is None:
             # On the host's network, a uid identifies a process to the host's services, so the task may not choose one.
             preferred_user = None
@@ -247,7 +247,9 @@ class DockerContainerizer:
 
         accounts = await read_accounts(self.engine, docker.image, place)
         if preferred_user is not None:
-            place = msgspec.structs.replace(place, user=str(self._unprivileged(preferred_user, accounts, executor)))
+            place = msgspec.structs.replace(
+                place, user=str(self._choose_unprivileged_user(preferred_user, accounts, executor))
+            )
         ids = accounts.resolve(create_request(place, container, command, executor.resources()).get("User"))
         if ids is None:
             # The user cannot be resolved here. The engine either knows it, or reports the error.
@@ -260,11 +262,11 @@ class DockerContainerizer:
             _admit_image_accounts(accounts, volumes)
         return place
 
-    def _unprivileged(self, wanted: str, image: ImageAccounts, executor: ExecutorRecord) -> Ids:
+    def _choose_unprivileged_user(self, wanted: str, image: ImageAccounts, executor: ExecutorRecord) -> Ids:
         """Return the ids for a "never root" container. If they are not the image's, say why in the task's stderr."""
         assert executor.user is not None
         setuid_works = not self._flags.confines(executor.user)
-        chosen = unprivileged_user(wanted, image, ids_of(executor.user), setuid_works=setuid_works)
+        chosen = choose_unprivileged_user(wanted, image, ids_of(executor.user), setuid_works=setuid_works)
         if chosen.remark:
             with open_output(executor.directory, "stderr", executor.user) as stderr:
                 stderr.write(f"{chosen.remark}\n".encode())
@@ -280,7 +282,7 @@ class DockerContainerizer:
         options = {"max-size": str(self._flags.task_log_size), "max-file": str(self._flags.log_files)}
         return msgspec.structs.replace(place, log_driver=driver, log_options=options)
 
-    async def _shared_group(self) -> SharedGroup | None:
+    async def _find_shared_group(self) -> SharedGroup | None:
         """Return the cgroup slice for tasks, spelled for the engine's cgroup driver. None if it uses no cgroups."""
         info = await self._engine_info()
         parent = {"systemd": self._slice, "cgroupfs": f"/{self._slice}"}.get(info.cgroup_driver)
@@ -292,12 +294,12 @@ class DockerContainerizer:
             self._info_until = self._clock.monotonic() + _INFO_SECONDS
         return self._info
 
-    async def _provide(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
+    async def _ensure_image(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
         """Pull the image, unless it is cached and this task may use the cached one. `force_pull_image` always pulls."""
         owner = owner_of(executor)
         if not docker.force_pull_image and await self._is_cached_for(docker.image, owner):
             return
-        async with self._pull_shares.turn(owner):
+        async with self._pull_shares.take_slot(owner):
             # Another task of the app may have pulled it meanwhile.
             if docker.force_pull_image or not await self._is_cached_for(docker.image, owner):
                 await self._pull(docker, executor)
@@ -305,7 +307,7 @@ class DockerContainerizer:
     async def _is_cached_for(self, name: str, owner: str) -> bool:
         if self._private is None:
             return await self.engine.has_image(name)
-        image = await self.engine.image(name)
+        image = await self.engine.inspect_image(name)
         return image is not None and self._private.may_use(image.id, owner)
 
     async def _pull(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
@@ -315,30 +317,32 @@ class DockerContainerizer:
         task's Marathon group.
         """
         mesos_image = docker_image(executor.info.container)
-        has_own_login = login_of_task(docker.image, executor.directory, mesos_image) is not None
+        has_own_login = find_task_login(docker.image, executor.directory, mesos_image) is not None
         login = await asyncio.to_thread(
             find_login, docker.image, executor.directory, self._flags.docker_config, mesos_image
         )
 
         with open_output(executor.directory, "stderr", executor.user) as stderr:
             stderr.write(f"Pulling image '{docker.image}'\n".encode())
-        cached_ids = {image.id for image in await self.engine.images()} if self._private and has_own_login else set()
+        cached_ids = (
+            {image.id for image in await self.engine.list_images()} if self._private and has_own_login else set()
+        )
 
         began = self._clock.monotonic()
         try:
-            async with self.images.pulling(docker.image):
-                await self._download(docker.image, login)
+            async with self.images.record_pull(docker.image):
+                await self._pull_with_retries(docker.image, login)
         except EngineError as error:
             raise LaunchError(f"Failed to pull image '{docker.image}': {error}") from None
         self._pulls.add(self._clock.monotonic() - began)
 
-        if self._private and (image := await self.engine.image(docker.image)):
+        if self._private and (image := await self.engine.inspect_image(docker.image)):
             if has_own_login:
-                self._private.admit(image.id, owner_of(executor), was_cached=image.id in cached_ids)
+                self._private.record_private_pull(image.id, owner_of(executor), was_cached=image.id in cached_ids)
             else:
-                self._private.publish(image.id)
+                self._private.record_public_pull(image.id)
 
-    async def _download(self, image: str, login: Mapping[str, str] | None) -> None:
+    async def _pull_with_retries(self, image: str, login: Mapping[str, str] | None) -> None:
         """Pull an image. If the disk runs full, free some space and try again. Raises EngineError.
 
         That can happen because an image may be larger than the space that the garbage collector keeps free.
@@ -353,7 +357,7 @@ class DockerContainerizer:
 
     def update(self, executor: ExecutorRecord) -> None:
         if not executor.is_command:  # the container of a task never changes
-            self._spawn(self._update(f"{NAME_PREFIX}{executor.container_id}", holding(executor)))
+            self._run_in_background(self._update(f"{NAME_PREFIX}{executor.container_id}", compute_holding(executor)))
 
     async def _update(self, name: str, held: Holding) -> None:
         """Set the CPU and memory limits of a running container."""
@@ -374,10 +378,10 @@ class DockerContainerizer:
                 cpus=held.cpus,
                 mem=held.memory / MB,
                 enable_cfs=self._flags.cgroups_enable_cfs,
-                shared_group=await self._shared_group() if is_in_slice else None,
+                shared_group=await self._find_shared_group() if is_in_slice else None,
                 has_cgroup_v2=(await self._engine_info()).has_cgroup_v2,
             )
-            limits = limits_of(place, held.cpus_limit, None if held.memory_limit is None else held.memory_limit / MB)
+            limits = build_limits(place, held.cpus_limit, None if held.memory_limit is None else held.memory_limit / MB)
             await self.engine.update(name, limits)
 
             if place.has_cpu_weight and (details := await self.engine.inspect(name)):
@@ -385,7 +389,7 @@ class DockerContainerizer:
                     await correct_weight(self.engine, details, place.weighed_cpus)
 
     def destroy(self, executor: ExecutorRecord) -> None:
-        self._spawn(self.engine.kill(f"{NAME_PREFIX}{executor.container_id}", "SIGKILL"))
+        self._run_in_background(self.engine.kill(f"{NAME_PREFIX}{executor.container_id}", "SIGKILL"))
 
     async def clean_up(self, container_id: str) -> None:
         await self._clean_up(f"{NAME_PREFIX}{container_id}")
@@ -399,23 +403,23 @@ class DockerContainerizer:
             # Do not even ask. An engine that hangs would delay the task's last status.
             if self.watch.is_down:
                 raise EngineAway("Docker is down")
-            await self._end(name)
+            await self._kill_container(name)
         except EngineAway as error:
             log.warning("The container %s will be stopped when the engine responds: %s", name, error)
             if not self._leftovers:
-                self._when_engine_is_back(self._end_leftovers)
+                self._when_engine_is_back(self._kill_leftovers)
             self._leftovers.add(name)
         except EngineError as error:
             log.error("Cannot stop the container %s: %s", name, error)
 
-        self._clock.after(self._flags.docker_remove_delay, lambda: self._spawn(self.engine.remove(name)))
+        self._clock.after(self._flags.docker_remove_delay, lambda: self._run_in_background(self.engine.remove(name)))
 
-    async def _end_leftovers(self) -> None:
+    async def _kill_leftovers(self) -> None:
         """Kill the containers that could not be killed earlier. Raises EngineAway if the engine is still down."""
         while self._leftovers:
             name = min(self._leftovers)
             try:
-                await self._end(name)
+                await self._kill_container(name)
             except EngineAway:
                 raise
             except EngineError as error:
@@ -435,7 +439,7 @@ class DockerContainerizer:
         self._retries.add(task)
         task.add_done_callback(self._retries.discard)
 
-    async def _end(self, name: str) -> None:
+    async def _kill_container(self, name: str) -> None:
         """Kill a container, and wait a few seconds at most until it has stopped.
 
         One that is only created is removed instead. Its executor may have been killed just before starting it.
@@ -451,14 +455,14 @@ class DockerContainerizer:
                 await self.engine.kill(name, "SIGKILL")
             await asyncio.sleep(_CLEAN_UP_SECONDS)
 
-    def limitation(self, container_id: str) -> Ending | None:
+    def find_exceeded_limit(self, container_id: str) -> Ending | None:
         return None  # the executor process reports that itself
 
-    async def usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
-        usages = await asyncio.gather(*map(self._usage, executors))
+    async def read_usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
+        usages = await asyncio.gather(*map(self._read_usage_or_nothing, executors))
         return {executor.container_id: used for executor, used in zip(executors, usages, strict=True)}
 
-    async def _usage(self, executor: ExecutorRecord) -> ResourceStatistics:
+    async def _read_usage_or_nothing(self, executor: ExecutorRecord) -> ResourceStatistics:
         """Return a container's resource usage, or empty statistics if the engine's answer makes no sense."""
         with skip_on_failure(log, f"read the usage of container {executor.container_id}"):
             return await self._read_usage(f"{NAME_PREFIX}{executor.container_id}")
@@ -487,7 +491,7 @@ class DockerContainerizer:
             cpus_nr_throttled=throttling.get("throttled_periods"),
             cpus_throttled_time_secs=throttling.get("throttled_time", 0) / 1e9,
             mem_total_bytes=memory["usage"],
-            **_memory_details(inspection, memory.get("stats", {})),
+            **_read_memory_details(inspection, memory.get("stats", {})),
         )
 
     def metrics(self) -> dict[str, float]:
@@ -510,9 +514,9 @@ class DockerContainerizer:
             for executor in self._executors():
                 if self.supports(executor.info.container):
                     with skip_on_failure(log, f"remove the memory protection of container {executor.container_id}"):
-                        await self._unprotect(executor)
+                        await self._clear_memory_protection(executor)
 
-    async def _unprotect(self, executor: ExecutorRecord) -> None:
+    async def _clear_memory_protection(self, executor: ExecutorRecord) -> None:
         """Clear the `memory.low` that an earlier release has set for a container, unless the task asks for it."""
         docker = executor.info.container.docker if executor.info.container else None
         if docker and any(parameter.key == "memory-reservation" for parameter in docker.parameters):
@@ -521,11 +525,13 @@ class DockerContainerizer:
         # The engine cannot do this, because in its update call a reservation of 0 means "leave unchanged".
         details = await self.engine.inspect(f"{NAME_PREFIX}{executor.container_id}")
         if details and details["State"]["Pid"] and details["HostConfig"].get("MemoryReservation"):
-            await asyncio.to_thread(unprotect_group, container_group(details["State"]["Pid"], details["Id"], "memory"))
+            await asyncio.to_thread(
+                unprotect_group, find_container_group(details["State"]["Pid"], details["Id"], "memory")
+            )
 
     async def _recover_orphans(self) -> None:
         """Clean up each container of this agent that does not belong to a live executor."""
-        containers = await self.engine.labelled(f"{LABEL_AGENT}={self._flags.work_dir}")
+        containers = await self.engine.list_containers_with_label(f"{LABEL_AGENT}={self._flags.work_dir}")
         # Use the current executors. If the engine was down for long, tasks have come and gone since the agent started.
         living = (executor for executor in self._executors() if executor.state is not ExecutorState.TERMINATED)
         container_ids = {executor.container_id for executor in living}
@@ -552,13 +558,13 @@ class DockerContainerizer:
             await asyncio.wait(self._pending, timeout=_CLOSE_SECONDS)
         await self.engine.close()
 
-    def _spawn(self, work: Awaitable[None]) -> None:
+    def _run_in_background(self, work: Awaitable[None]) -> None:
         task = start_one_off(_log_engine_error(work))
         self._pending.add(task)
         task.add_done_callback(self._pending.discard)
 
 
-def _memory_details(inspection: Json | None, reported: Json) -> Json:
+def _read_memory_details(inspection: Json | None, reported: Json) -> Json:
     """Return the fields of a container's statistics that break down its memory usage.
 
     They are read from its cgroup if possible, because the engine's figures in `reported` lack swap and, on cgroup v1,
@@ -566,7 +572,7 @@ def _memory_details(inspection: Json | None, reported: Json) -> Json:
     """
     if inspection:
         with suppress(OSError):
-            return memory_statistics(container_group(inspection["State"]["Pid"], inspection["Id"], "memory"))
+            return read_memory_statistics(find_container_group(inspection["State"]["Pid"], inspection["Id"], "memory"))
     return {
         "mem_rss_bytes": reported.get("rss", reported.get("anon")),
         "mem_cache_bytes": reported.get("cache", reported.get("file")),
@@ -577,9 +583,9 @@ def _images_of(executors: Callable[[], Iterable[ExecutorRecord]]) -> dict[str, s
     """Return the names of the executors' images, by container id."""
     images = {}
     for executor in executors():
-        if executor.info.container and in_docker(executor.info.container):
+        if executor.info.container and runs_in_docker(executor.info.container):
             with suppress(ValueError):  # the container has no image, so its launch will fail
-                images[executor.container_id] = docker_info(executor.info.container).image
+                images[executor.container_id] = get_docker_info(executor.info.container).image
     return images
 
 
@@ -593,7 +599,7 @@ def _admit_image_accounts(image: ImageAccounts, volumes: Sequence[Path]) -> None
         # A volume that does not belong to root already has its own user.
         if image.service_uids() and volume.stat().st_uid == ROOT.uid:
             try:
-                let_read(volume, image.service_uids())
+                grant_read_access(volume, image.service_uids())
             except OSError as error:  # only a warning, because most images work without this
                 log.warning("Only root can open the volume %s: %s", volume, error)
 

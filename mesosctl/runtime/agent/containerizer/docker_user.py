@@ -21,7 +21,7 @@ class ChosenUser(NamedTuple):
     """A note for the task's stderr, if it does not run as the user that its image expects."""
 
 
-def unprivileged_user(wanted: str, image: ImageAccounts, account: Ids, *, setuid_works: bool) -> ChosenUser:
+def choose_unprivileged_user(wanted: str, image: ImageAccounts, account: Ids, *, setuid_works: bool) -> ChosenUser:
     """Return the ids of the user `wanted` or, if that is empty, of the image's default user.
 
     If the image's default is unsafe, return `account`, the task's account on the host, with a remark. If a user that
@@ -29,7 +29,7 @@ def unprivileged_user(wanted: str, image: ImageAccounts, account: Ids, *, setuid
     the host by running a setuid program there.
     """
     ids = image.resolve(wanted)
-    problem = _problem(ids, account, setuid_works=setuid_works)
+    problem = _explain_unsafe_user(ids, account, setuid_works=setuid_works)
     if ids and not problem:
         return ChosenUser(ids)
 
@@ -39,7 +39,7 @@ def unprivileged_user(wanted: str, image: ImageAccounts, account: Ids, *, setuid
     return ChosenUser(account, f"Running as {account} instead of the image's user '{user}': {problem}")
 
 
-def _problem(ids: Ids | None, account: Ids, *, setuid_works: bool) -> str:
+def _explain_unsafe_user(ids: Ids | None, account: Ids, *, setuid_works: bool) -> str:
     """Return why a container must not run with these ids, or "" if it may."""
     if ids is None:
         return "the image has no such account or group; set user to UID:GID"

@@ -21,8 +21,8 @@ from mesosctl.runtime.agent.containerizer.cgroup_isolators import (
 from mesosctl.runtime.agent.containerizer.cgroups import (
     ContainerGroups,
     Hierarchy,
-    host_hierarchies,
-    tracking_hierarchy,
+    find_host_hierarchies,
+    find_tracking_hierarchy,
 )
 from mesosctl.runtime.agent.containerizer.disk import DiskIsolator
 from mesosctl.runtime.agent.containerizer.posix import (
@@ -48,7 +48,7 @@ _ALIASES = {
     "cgroups/all": ("cgroups/cpu", "cgroups/mem", "cgroups/pids"),
     "posix/disk": ("disk/du",),
 }
-_ALWAYS = {
+_ALWAYS_ACTIVE = {
     "environment_secret",
     "filesystem/linux",
     "filesystem/posix",
@@ -64,24 +64,24 @@ effect whenever a container asks for their feature.
 """
 
 
-def isolators(flags: AgentFlags) -> list[Isolator]:
+def make_isolators(flags: AgentFlags) -> list[Isolator]:
     """Return the isolators, in the order in which they prepare a container.
 
     Raises ValueError if `--isolation` names one that does not exist or cannot work on this host.
     """
-    names = _isolator_names(flags.isolation)
+    names = _parse_isolator_names(flags.isolation)
     return [
         RlimitsIsolator(),
         PrivilegesIsolator(flags.confines),
         NamesIsolator(),  # before the volumes, one of which may be /etc/resolv.conf
         VolumesIsolator(SecretFiles(flags.work_dir, flags.runtime_dir)),
-        *_tracker(flags),
-        *_listed_isolators(names, flags),
-        *_implied_isolators(names, flags),
+        *_make_process_tracker(flags),
+        *_make_listed_isolators(names, flags),
+        *_make_implied_isolators(names, flags),
     ]
 
 
-def _isolator_names(flag: str) -> list[str]:
+def _parse_isolator_names(flag: str) -> list[str]:
     """Return the names in `--isolation`, with aliases expanded and without duplicates."""
     names: list[str] = []
     for written in (part.strip() for part in flag.split(",")):
@@ -89,11 +89,11 @@ def _isolator_names(flag: str) -> list[str]:
     return names
 
 
-def _listed_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator]:
+def _make_listed_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator]:
     """Yield the isolators that `--isolation` lists. Raises ValueError for an unknown one."""
     for name in names:
         if name.startswith("cgroups/") and name not in IGNORED_ISOLATORS:
-            yield _cgroup_isolator(name, flags)
+            yield _make_cgroup_isolator(name, flags)
         elif name == "namespaces/pid":
             if may_unshare():
                 yield PidNamespaceIsolator()
@@ -101,11 +101,11 @@ def _listed_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator]
                 log.warning("Containers share the host's process ids: creating namespaces is not permitted here")
         elif name == "disk/du":
             yield DiskIsolator(flags.container_disk_watch_interval, enforce=flags.enforce_container_disk_quota)
-        elif name not in _ALWAYS and name not in IGNORED_ISOLATORS:
+        elif name not in _ALWAYS_ACTIVE and name not in IGNORED_ISOLATORS:
             raise ValueError(f"Unknown or unsupported isolator '{name}'")
 
 
-def _implied_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator]:
+def _make_implied_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator]:
     """Yield the cgroup isolators that other flags call for, unless they are listed anyway.
 
     If one of these cannot work on this host, the agent logs a warning and starts without it.
@@ -117,16 +117,16 @@ def _implied_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator
     ):
         if is_wanted and name not in names:
             try:
-                yield _cgroup_isolator(name, flags)
+                yield _make_cgroup_isolator(name, flags)
             except ValueError as error:
                 log.warning("The %s of tasks outside Docker is not limited: %s", limited, error)
 
 
-def _tracker(flags: AgentFlags) -> list[Isolator]:
+def _make_process_tracker(flags: AgentFlags) -> list[Isolator]:
     """Return a list with the `ProcessTracker`, or an empty one if this agent cannot put processes into cgroups."""
     with suppress(OSError):
-        if os.geteuid() == 0 and (hierarchy := tracking_hierarchy(flags.cgroups_hierarchy)):
-            groups = _groups_in(hierarchy, None, flags)
+        if os.geteuid() == 0 and (hierarchy := find_tracking_hierarchy(flags.cgroups_hierarchy)):
+            groups = _make_groups(hierarchy, None, flags)
             groups.create(_TRIAL)
             works = may_join(str(groups.path(_TRIAL)))
             groups.remove(_TRIAL)
@@ -136,35 +136,35 @@ def _tracker(flags: AgentFlags) -> list[Isolator]:
     return []
 
 
-def _cgroup_isolator(name: str, flags: AgentFlags) -> Isolator:
+def _make_cgroup_isolator(name: str, flags: AgentFlags) -> Isolator:
     """Create the isolator `cgroups/…`. Raises ValueError if it is unknown, or cannot work on this host."""
     try:
-        hierarchies = host_hierarchies(flags.cgroups_hierarchy)
+        hierarchies = find_host_hierarchies(flags.cgroups_hierarchy)
         match name:
             case "cgroups/cpu":
-                groups = [_groups("cpu", hierarchies, flags)]
+                groups = [_make_controller_groups("cpu", hierarchies, flags)]
                 if groups[0].version == 1:
-                    groups.append(_groups("cpuacct", hierarchies, flags))
+                    groups.append(_make_controller_groups("cpuacct", hierarchies, flags))
                 return CpuIsolator(*groups, enable_cfs=flags.cgroups_enable_cfs)
             case "cgroups/mem":
                 limit_swap = bool(flags.limit_container_swap)
-                return MemoryIsolator(_groups("memory", hierarchies, flags), limit_swap=limit_swap)
+                return MemoryIsolator(_make_controller_groups("memory", hierarchies, flags), limit_swap=limit_swap)
             case "cgroups/pids":
-                return PidsIsolator(_groups("pids", hierarchies, flags), flags.task_process_limit)
+                return PidsIsolator(_make_controller_groups("pids", hierarchies, flags), flags.task_process_limit)
     except OSError as error:
         raise ValueError(f"Isolator '{name}' cannot work on this host: {error}") from None
     raise ValueError(f"Unknown or unsupported isolator '{name}'")
 
 
-def _groups(controller: str, hierarchies: dict[str, Hierarchy], flags: AgentFlags) -> ContainerGroups:
+def _make_controller_groups(controller: str, hierarchies: dict[str, Hierarchy], flags: AgentFlags) -> ContainerGroups:
     if controller not in hierarchies:
         raise ValueError(
             f"There is no cgroup controller '{controller}' under {flags.cgroups_hierarchy}: "
             "use the isolators posix/cpu and posix/mem, or enable it in the kernel"
         )
-    return _groups_in(hierarchies[controller], controller, flags)
+    return _make_groups(hierarchies[controller], controller, flags)
 
 
-def _groups_in(hierarchy: Hierarchy, controller: str | None, flags: AgentFlags) -> ContainerGroups:
+def _make_groups(hierarchy: Hierarchy, controller: str | None, flags: AgentFlags) -> ContainerGroups:
     use_slice = bool(flags.enforce_container_cpus)
     return ContainerGroups(hierarchy, flags.cgroups_root, flags.work_dir, controller, use_slice=use_slice)

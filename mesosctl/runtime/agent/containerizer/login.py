@@ -48,15 +48,15 @@ def find_login(
     block, so do not call it in an event loop. Raises ValueError for an invalid configuration, and OSError if a helper
     fails.
     """
-    if login := login_of_task(image, sandbox, own):
+    if login := find_task_login(image, sandbox, own):
         return login
     if not agent_config:
         return None
-    parsed, registry = _parse(agent_config), registry_of(image)
-    return _from_helper(parsed, registry) or _login(parsed, registry)
+    parsed, registry = _parse_config(agent_config), registry_of(image)
+    return _ask_credential_helper(parsed, registry) or _find_stored_login(parsed, registry)
 
 
-def login_of_task(image: str, sandbox: str, own: Image.Docker | None) -> Mapping[str, str] | None:
+def find_task_login(image: str, sandbox: str, own: Image.Docker | None) -> Mapping[str, str] | None:
     """Return the login that the task itself provides for an image's registry, or None. Raises ValueError."""
     registry = registry_of(image)
     if own and own.credential:
@@ -69,8 +69,12 @@ def login_of_task(image: str, sandbox: str, own: Image.Docker | None) -> Mapping
     inline_config = (
         secret_data(own.config, f"The image '{image}'").decode(errors="replace") if own and own.config else None
     )
-    for config in (inline_config, _read(sandbox, ".docker/config.json"), _read(sandbox, ".dockercfg")):
-        if config and (login := _login(_parse(config), registry)):
+    for config in (
+        inline_config,
+        _read_sandbox_file(sandbox, ".docker/config.json"),
+        _read_sandbox_file(sandbox, ".dockercfg"),
+    ):
+        if config and (login := _find_stored_login(_parse_config(config), registry)):
             return login
     return None
 
@@ -81,7 +85,7 @@ def registry_of(image: str) -> str:
     return first if slash and ("." in first or ":" in first or first == "localhost") else DOCKER_HUB
 
 
-def _read(sandbox: str, path: str) -> str | None:
+def _read_sandbox_file(sandbox: str, path: str) -> str | None:
     try:
         file = open_in_sandbox(sandbox, path, os.O_RDONLY)
     except OSError:
@@ -90,7 +94,7 @@ def _read(sandbox: str, path: str) -> str | None:
         return config.read(_LARGEST_CONFIG_BYTES).decode()
 
 
-def _parse(config: str) -> Json:
+def _parse_config(config: str) -> Json:
     try:
         parsed = json.loads(config)
     except ValueError as error:
@@ -100,7 +104,7 @@ def _parse(config: str) -> Json:
     return parsed
 
 
-def _from_helper(config: Json, registry: str) -> Mapping[str, str] | None:
+def _ask_credential_helper(config: Json, registry: str) -> Mapping[str, str] | None:
     """Run the credential helper that a configuration names for a registry, and return its login.
 
     That is the registry's entry in `credHelpers`, or else `credsStore`. Returns None if there is no helper, or if it
@@ -108,7 +112,7 @@ def _from_helper(config: Json, registry: str) -> Mapping[str, str] | None:
     invalid.
     """
     helpers = config.get("credHelpers") or {}
-    helper = next((helpers[name] for name in helpers if _is_for(name, registry)), config.get("credsStore"))
+    helper = next((helpers[name] for name in helpers if _refers_to_registry(name, registry)), config.get("credsStore"))
     if not helper:
         return None
     if not isinstance(helper, str) or not _HELPER.fullmatch(helper):
@@ -140,21 +144,21 @@ def _from_helper(config: Json, registry: str) -> Mapping[str, str] | None:
     return {"username": user, "password": secret, "serveraddress": registry}
 
 
-def _login(config: Json, registry: str) -> Mapping[str, str] | None:
+def _find_stored_login(config: Json, registry: str) -> Mapping[str, str] | None:
     """Return the login for a registry that is written in the configuration itself, or None."""
     for name, entry in config.get("auths", {} if config.keys() & _SETTINGS else config).items():
-        if _is_for(name, registry) and entry:
-            return _credentials(entry, name)
+        if _refers_to_registry(name, registry) and entry:
+            return _make_auth_config(entry, name)
     return None
 
 
-def _is_for(name: str, registry: str) -> bool:
+def _refers_to_registry(name: str, registry: str) -> bool:
     """Check whether a key of a configuration, which may be a URL, refers to this registry."""
     host = name.removeprefix("https://").removeprefix("http://").partition("/")[0]
     return registry in (name, host) or (registry == DOCKER_HUB and host in ("index.docker.io", "docker.io"))
 
 
-def _credentials(entry: Json, server: str) -> Mapping[str, str]:
+def _make_auth_config(entry: Json, server: str) -> Mapping[str, str]:
     """Convert one login of a configuration into an AuthConfig. Raises ValueError if its `auth` is not valid base64."""
     if token := entry.get("identitytoken"):
         return {"identitytoken": token, "serveraddress": server}

@@ -12,7 +12,7 @@ import logging
 import subprocess
 from pathlib import Path
 
-from mesosctl.runtime.agent.containerizer.cgroups import NESTED, host_hierarchies
+from mesosctl.runtime.agent.containerizer.cgroups import NESTED, find_host_hierarchies
 from mesosctl.runtime.agent.containerizer.task_slice import UNITS, slice_name
 from mesosctl.runtime.agent.host import agent_key
 from mesosctl.runtime.background import skip_on_failure
@@ -28,7 +28,7 @@ def unprotect_own_groups(below: str, root: str, work_dir: str) -> None:
     `below` and `root` are the flags `cgroups_hierarchy` and `cgroups_root`. Groups can be in two places (see
     `cgroups.py`). Both are searched, because the flags may have changed since the groups were created.
     """
-    hierarchy = host_hierarchies(below).get("memory")
+    hierarchy = find_host_hierarchies(below).get("memory")
     if hierarchy is None or hierarchy.version != 2:
         return
 

@@ -15,13 +15,13 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.agent.containerizer.base import Isolator, Limited, holding
+from mesosctl.runtime.agent.containerizer.base import Isolator, Limited, compute_holding
 from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, LaunchError
-from mesosctl.runtime.agent.statistics import usages_of_processes
+from mesosctl.runtime.agent.statistics import read_process_usage
 from mesosctl.runtime.background import skip_on_failure
 from mesosctl.runtime.clock import Clock
-from mesosctl.runtime.container_info import in_docker
+from mesosctl.runtime.container_info import runs_in_docker
 from mesosctl.runtime.process.spawn import KIND, TASK_USER, Preparation, SpawnRequest
 from mesosctl.runtime.process.task_process import command_line
 from mesosctl.runtime.protocol.containers import ContainerInfo
@@ -46,21 +46,21 @@ class MesosContainerizer:
         self._fork_server = fork_server
         self._clock = clock
         self._limited = limited
-        self._not_removed = 0
+        self._destroy_errors = 0
         self._containers: set[str] = set()
         self._watching = False
 
     def supports(self, container: ContainerInfo | None) -> bool:
-        return not in_docker(container)
+        return not runs_in_docker(container)
 
     async def launch(self, executor: ExecutorRecord, environment: Mapping[str, str]) -> None:
         """Let every isolator prepare the container, and then have the fork server start the executor.
 
         Raises LaunchError if an isolator or the executor's command is invalid.
         """
-        self._enter(executor.container_id)
+        self._start_tracking(executor.container_id)
         preparation: dict[str, Any] = {}
-        held = holding(executor)
+        held = compute_holding(executor)
         command = None
         variables = dict(environment)
 
@@ -94,7 +94,7 @@ class MesosContainerizer:
         )
 
     def update(self, executor: ExecutorRecord) -> None:
-        held = holding(executor)
+        held = compute_holding(executor)
         for isolator in self._isolators:
             try:
                 isolator.update(executor.container_id, held)
@@ -115,49 +115,49 @@ class MesosContainerizer:
                     if isolator.clean_up(container_id):
                         break
                 except OSError as error:
-                    self._not_removed += 1
+                    self._destroy_errors += 1
                     log.error("Cannot remove what is left of container %s: %s", container_id, error)
                     break
                 await asyncio.sleep(_CLEAN_UP_SECONDS)
 
-    def limitation(self, container_id: str) -> Ending | None:
+    def find_exceeded_limit(self, container_id: str) -> Ending | None:
         for isolator in self._isolators:
             with suppress(OSError):
-                if ending := isolator.limitation(container_id):
+                if ending := isolator.find_exceeded_limit(container_id):
                     return ending
         return None
 
     def metrics(self) -> dict[str, float]:
-        return {"containerizer/mesos/container_destroy_errors": float(self._not_removed)}
+        return {"containerizer/mesos/container_destroy_errors": float(self._destroy_errors)}
 
-    async def usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
+    async def read_usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
         pids = {executor.container_id: executor.pid for executor in executors if executor.pid is not None}
-        return await asyncio.to_thread(self._usage, pids) if pids else {}
+        return await asyncio.to_thread(self._collect_usage, pids) if pids else {}
 
-    def _usage(self, pids: Mapping[str, int]) -> dict[str, ResourceStatistics]:
+    def _collect_usage(self, pids: Mapping[str, int]) -> dict[str, ResourceStatistics]:
         """Return the resource usage of containers, given the pid of each one's first process by container id.
 
         The sums over their processes are the basis, which the isolators override with what they know.
         """
         usage_by_pid: dict[int, ResourceStatistics] = {}
         with suppress(OSError):
-            usage_by_pid = usages_of_processes(pids.values())
+            usage_by_pid = read_process_usage(pids.values())
 
         statistics = {}
         for container_id, pid in pids.items():
             fields: dict[str, Any] = {}
             for isolator in self._isolators:
                 with suppress(OSError):
-                    fields |= isolator.usage(container_id)
+                    fields |= isolator.read_usage(container_id)
             statistics[container_id] = replace(usage_by_pid.get(pid, ResourceStatistics(timestamp=0.0)), **fields)
         return statistics
 
     async def recover(self, executors: Sequence[ExecutorRecord]) -> None:
         for executor in executors:
-            self._enter(executor.container_id)
+            self._start_tracking(executor.container_id)
             for isolator in self._isolators:
                 with skip_on_failure(log, f"take over the limits of container {executor.container_id}"):
-                    isolator.adopt(executor, holding(executor))
+                    isolator.adopt(executor, compute_holding(executor))
         if executors:
             self._clock.after(_RECONNECT_SECONDS, lambda: self._update_running(executors))
 
@@ -165,7 +165,7 @@ class MesosContainerizer:
         orphans: set[str] = set()
         for isolator in self._isolators:
             with suppress(OSError):
-                orphans |= isolator.orphans(container_ids)
+                orphans |= isolator.find_orphans(container_ids)
         for orphan in orphans - self._containers:
             log.warning("Removing container %s, which has no executor", orphan)
             await self.clean_up(orphan)
@@ -180,20 +180,20 @@ class MesosContainerizer:
         for isolator in self._isolators:
             isolator.hand_over()
 
-    def _enter(self, container_id: str) -> None:
+    def _start_tracking(self, container_id: str) -> None:
         """Add a container to those whose limits are checked, and start the checks if they are not running."""
         self._containers.add(container_id)
         if self._isolators and not self._watching:
             self._watching = True
-            self._clock.after(_LIMITS_SECONDS, self._watch)
+            self._clock.after(_LIMITS_SECONDS, self._check_limits)
 
-    def _watch(self) -> None:
+    def _check_limits(self) -> None:
         """Report the containers that have exceeded a limit, and schedule the next check if any are left."""
         for container_id in list(self._containers):
             with skip_on_failure(log, f"check the limits of container {container_id}"):
-                if ending := self.limitation(container_id):
+                if ending := self.find_exceeded_limit(container_id):
                     self._containers.discard(container_id)
                     self._limited(container_id, ending)
         self._watching = bool(self._containers)
         if self._watching:
-            self._clock.after(_LIMITS_SECONDS, self._watch)
+            self._clock.after(_LIMITS_SECONDS, self._check_limits)

@@ -33,10 +33,10 @@ class RlimitsIsolator(Isolator):
     def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
         container = executor.info.container
         limits = container.rlimit_info.rlimits if container and container.rlimit_info else ()
-        return {"rlimits": tuple(_rlimit(limit) for limit in limits)}
+        return {"rlimits": tuple(_convert_rlimit(limit) for limit in limits)}
 
 
-def _rlimit(limit: RLimitInfo.RLimit) -> tuple[int, int, int]:
+def _convert_rlimit(limit: RLimitInfo.RLimit) -> tuple[int, int, int]:
     """Return the resource number, soft limit and hard limit for setrlimit(2). Raises ValueError if they are invalid."""
     if limit.type in (None, RLimitInfo.RLimit.Type.UNKNOWN):
         raise ValueError("A resource limit has no valid type")
@@ -103,18 +103,18 @@ class VolumesIsolator(Isolator):
         for volume in container.volumes:
             path = volume.container_path
             if is_secret(volume) and not os.path.isabs(path):
-                link_within(executor.directory, _within(sandbox, path), secrets[path])
-            elif source := _linked_volume(executor, volume):
-                link_within(executor.directory, _within(sandbox, path), source)
+                link_within(executor.directory, _join_within_sandbox(sandbox, path), secrets[path])
+            elif source := _find_linked_volume(executor, volume):
+                link_within(executor.directory, _join_within_sandbox(sandbox, path), source)
             elif os.geteuid() != 0:
                 raise ValueError("This agent cannot mount volumes, because it does not run as root")
             else:
-                mount_source = Path(secrets[path]) if is_secret(volume) else _source(volume, sandbox)
-                mounts.append(_mount(volume, mount_source, sandbox))
+                mount_source = Path(secrets[path]) if is_secret(volume) else _prepare_source(volume, sandbox)
+                mounts.append(_prepare_mount(volume, mount_source, sandbox))
         return {"mounts": tuple(mounts)}
 
 
-def _linked_volume(executor: ExecutorRecord, mount: Volume) -> Path | None:
+def _find_linked_volume(executor: ExecutorRecord, mount: Volume) -> Path | None:
     """If `mount` only gives a persistent volume a second path in the sandbox, return the volume's directory.
 
     Otherwise return None.
@@ -127,19 +127,19 @@ def _linked_volume(executor: ExecutorRecord, mount: Volume) -> Path | None:
     return None
 
 
-def _mount(volume: Volume, source: Path, sandbox: Path) -> Mount:
+def _prepare_mount(volume: Volume, source: Path, sandbox: Path) -> Mount:
     """Return the bind mount for a volume. A mount point inside the sandbox is created, and any other must exist."""
     target = Path(volume.container_path)
     if target.is_absolute():
         if not target.exists():
             raise ValueError(f"Mount point '{target}' is an absolute path that does not exist on this agent")
     else:
-        target = _within(sandbox, volume.container_path)
-        _make_like(sandbox, target, source)
+        target = _join_within_sandbox(sandbox, volume.container_path)
+        _create_mount_point(sandbox, target, source)
     return Mount(str(source), str(target), read_only=volume.mode is Volume.Mode.RO)
 
 
-def _source(volume: Volume, sandbox: Path) -> Path:
+def _prepare_source(volume: Volume, sandbox: Path) -> Path:
     """Return the path on the host from which a volume is mounted. Raises ValueError if the volume is invalid.
 
     A relative path is a directory in the sandbox, which is created if necessary. An absolute path must exist.
@@ -161,15 +161,15 @@ def _source(volume: Volume, sandbox: Path) -> Path:
     if path is None:
         raise ValueError(f"The volume at '{volume.container_path}' has no source")
     if not Path(path).is_absolute():
-        source = _within(sandbox, path)
-        _make_for_owner(sandbox, source)
+        source = _join_within_sandbox(sandbox, path)
+        _create_owned_directory(sandbox, source)
         return source
     if not Path(path).exists():
         raise ValueError(f"Path '{path}' does not exist on this agent")
     return Path(path)
 
 
-def _within(sandbox: Path, path: str) -> Path:
+def _join_within_sandbox(sandbox: Path, path: str) -> Path:
     """Return a relative path joined to the sandbox. Raises ValueError if `..` or a link leads out of the sandbox."""
     if ".." in Path(path).parts:
         raise ValueError(f"The path '{path}' of a volume leads out of the sandbox")
@@ -179,22 +179,22 @@ def _within(sandbox: Path, path: str) -> Path:
     return full_path
 
 
-def _make_like(sandbox: Path, target: Path, source: Path) -> None:
+def _create_mount_point(sandbox: Path, target: Path, source: Path) -> None:
     """Create `target` in the sandbox: as a directory if `source` is one, and otherwise as an empty file."""
-    target = _resolved(sandbox, target)
+    target = _resolve_within_sandbox(sandbox, target)
     with directory_within(str(sandbox), target if source.is_dir() else target.parent) as directory:
         if not source.is_dir():
             os.close(open_in_sandbox(str(directory), target.name, os.O_WRONLY | os.O_CREAT))
 
 
-def _make_for_owner(sandbox: Path, path: Path) -> None:
+def _create_owned_directory(sandbox: Path, path: Path) -> None:
     """Create a directory that belongs to the owner of the sandbox."""
     owner = sandbox.stat()
-    with directory_within(str(sandbox), _resolved(sandbox, path)) as directory, suppress(PermissionError):
+    with directory_within(str(sandbox), _resolve_within_sandbox(sandbox, path)) as directory, suppress(PermissionError):
         os.chown(directory, owner.st_uid, owner.st_gid)
 
 
-def _resolved(sandbox: Path, path: Path) -> Path:
+def _resolve_within_sandbox(sandbox: Path, path: Path) -> Path:
     """Resolve the symbolic links in a path below the sandbox. Raises ValueError if they lead out of the sandbox."""
     return sandbox / path.resolve().relative_to(sandbox.resolve())
 

@@ -15,16 +15,16 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.addresses import address_text
+from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.drivers.stream import ExecutorLink
-from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams, invalid
+from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams, find_call_error
 from mesosctl.runtime.agent.records import ExecutorAddress, ExecutorRecord, ExecutorState
-from mesosctl.runtime.agent.tokens import Tokens, agent_process
+from mesosctl.runtime.agent.tokens import Tokens, get_agent_process_name
 from mesosctl.runtime.background import start_one_off
 from mesosctl.runtime.http.audit import AuditLog
 from mesosctl.runtime.http.driver_messages import read_as
-from mesosctl.runtime.http.long_messages import prepare
+from mesosctl.runtime.http.long_messages import prepare_codec
 from mesosctl.runtime.libprocess import messages
 from mesosctl.runtime.libprocess.address import Pid, parse_pid
 from mesosctl.runtime.libprocess.inbox import Incoming
@@ -39,14 +39,14 @@ from mesosctl.runtime.tls import Client
 
 log = logging.getLogger(__name__)
 
-_KINDS: tuple[type[WireMessage], ...] = (
+_RECEIVED_TYPES: tuple[type[WireMessage], ...] = (
     messages.RegisterExecutorMessage,
     messages.ReregisterExecutorMessage,
     messages.StatusUpdateMessage,
     messages.ExecutorToFrameworkMessage,
 )
-_BY_NAME = {messages.INTERNAL + kind.__name__: kind for kind in _KINDS}
-_SENT: tuple[type[WireMessage], ...] = (
+_RECEIVED_TYPES_BY_NAME = {messages.INTERNAL + kind.__name__: kind for kind in _RECEIVED_TYPES}
+_SENT_TYPES: tuple[type[WireMessage], ...] = (
     messages.ExecutorRegisteredMessage,
     messages.ExecutorReregisteredMessage,
     messages.RunTaskMessage,
@@ -98,11 +98,11 @@ class ExecutorDrivers:
         Messages wait here until the agent has recovered and `start` has been called.
         """
         await self._recovered.wait()
-        for sent_type in _SENT:
-            await prepare(sent_type, MediaType.PROTOBUF)
+        for sent_type in _SENT_TYPES:
+            await prepare_codec(sent_type, MediaType.PROTOBUF)
 
         try:
-            if (received_type := _BY_NAME.get(message.name)) is None:
+            if (received_type := _RECEIVED_TYPES_BY_NAME.get(message.name)) is None:
                 raise Refusal(404, "Unknown message type")
             await self._handle(message, await read_as(received_type, message.body))
         except (DecodeError, Refusal) as problem:
@@ -119,18 +119,22 @@ class ExecutorDrivers:
                 call = Call(decoded.executor_id, decoded.framework_id, types.SUBSCRIBE, subscribe=Call.Subscribe())
                 await self._subscribe(message, call, again=False)
             case messages.ReregisterExecutorMessage():
-                updates = tuple(Call.Update(_status(update)) for update in decoded.updates)
+                updates = tuple(Call.Update(_extract_status(update)) for update in decoded.updates)
                 subscribe = Call.Subscribe(decoded.tasks, updates)
                 call = Call(decoded.executor_id, decoded.framework_id, types.SUBSCRIBE, subscribe=subscribe)
                 await self._subscribe(message, call, again=True)
             case messages.StatusUpdateMessage(update=update):
                 if update.executor_id is None:
                     raise Refusal(400, "Expecting 'executor_id' to be present")
-                update_call = Call.Update(_status(update))
-                self._perform(message, Call(update.executor_id, update.framework_id, types.UPDATE, update=update_call))
+                update_call = Call.Update(_extract_status(update))
+                self._perform_call(
+                    message, Call(update.executor_id, update.framework_id, types.UPDATE, update=update_call)
+                )
             case messages.ExecutorToFrameworkMessage():
                 data = Call.Message(decoded.data)
-                self._perform(message, Call(decoded.executor_id, decoded.framework_id, types.MESSAGE, message=data))
+                self._perform_call(
+                    message, Call(decoded.executor_id, decoded.framework_id, types.MESSAGE, message=data)
+                )
 
     async def _subscribe(self, message: Incoming, call: Call, *, again: bool) -> None:
         """Register an executor: connect back to it, and use that connection as its event stream.
@@ -138,17 +142,17 @@ class ExecutorDrivers:
         `again` is true if the executor was already registered with the previous agent. If the executor cannot be
         reached, that is only logged.
         """
-        framework, executor = self._api.find(call)
-        self._check(message, executor)
+        framework, executor = self._api.find_executor(call)
+        self._authenticate(message, executor)
 
         opened: list[ExecutorLink] = []
 
-        def ended() -> None:
+        def on_disconnect() -> None:
             for stream in opened:
-                self._streams.ended(executor.container_id, stream)
+                self._streams.forget_stream(executor.container_id, stream)
 
         try:
-            link = await self._connect(message.sender, message.receiver, ended, secure=message.secure)
+            link = await self._connect(message.sender, message.receiver, on_disconnect, secure=message.secure)
         except OSError as error:
             log.warning("Cannot connect to executor %s at %s: %s", executor.id, message.sender, error)
             return
@@ -158,28 +162,28 @@ class ExecutorDrivers:
         stream = ExecutorLink(link, self._agent.info.id, framework, call.executor_id, again=again)
         opened.append(stream)
         self._streams.open(executor.container_id, stream)
-        self._agent.located(framework, executor, ExecutorAddress(str(message.sender), message.secure))
-        self._agent.subscribed(framework, executor, call.subscribe)
+        self._agent.record_executor_address(framework, executor, ExecutorAddress(str(message.sender), message.secure))
+        self._agent.on_executor_subscribed(framework, executor, call.subscribe)
 
-    def _perform(self, message: Incoming, call: Call) -> None:
+    def _perform_call(self, message: Incoming, call: Call) -> None:
         """Carry out a call of a registered executor.
 
         Raises Refusal if the call is invalid or does not come from the address at which the executor registered.
         """
-        if problem := invalid(call):
+        if problem := find_call_error(call):
             raise Refusal(400, problem)
-        framework, executor = self._api.find(call)
-        self._check(message, executor)
+        framework, executor = self._api.find_executor(call)
+        self._authenticate(message, executor)
         if executor.address is None or executor.address.pid != str(message.sender):
             raise Refusal(403, f"Executor {executor.id} is not registered there")
-        self._api.perform(framework, executor, call)
+        self._api.perform_call(framework, executor, call)
 
-    def _check(self, message: Incoming, executor: ExecutorRecord) -> None:
+    def _authenticate(self, message: Incoming, executor: ExecutorRecord) -> None:
         """Check that the sender used the executor's secret name for the agent, if tokens are required.
 
         Otherwise write an audit record and raise Refusal (403).
         """
-        if self._requires_tokens and message.receiver != agent_process(self._tokens, executor.container_id):
+        if self._requires_tokens and message.receiver != get_agent_process_name(self._tokens, executor.container_id):
             self._audit.record(None, message.peer, message.name, executor.id, "refused")
             raise Refusal(403, f"The sender is not executor {executor.id}")
 
@@ -187,7 +191,7 @@ class ExecutorDrivers:
         """Tell an executor that there is a new agent, so that it registers again."""
         assert self._agent.info.id
         try:
-            process = agent_process(self._tokens, executor.container_id)
+            process = get_agent_process_name(self._tokens, executor.container_id)
             link = await self._connect(parse_pid(address.pid), process, lambda: None, secure=address.secure)
         except (OSError, ValueError) as error:
             log.warning("Cannot connect to executor %s at %s again: %s", executor.id, address.pid, error)
@@ -200,13 +204,13 @@ class ExecutorDrivers:
 
         `process` is the libprocess name under which the agent sends. `ended` is called when the connection closes.
         """
-        own = f"{process}@{address_text(self._address.ip, self._address.port)}"
+        own = f"{process}@{format_host_and_port(self._address.ip, self._address.port)}"
         if secure and self._tls:
             return await connect(to, own, ended, self._tls.context, self._tls.name(self._address.hostname))
         return await connect(to, own, ended)
 
 
-def _status(update: messages.StatusUpdateContent) -> TaskStatus:
+def _extract_status(update: messages.StatusUpdateContent) -> TaskStatus:
     """Return the task status of an update, with its uuid and source filled in.
 
     Older executors set these two fields outside of the status, or not at all.

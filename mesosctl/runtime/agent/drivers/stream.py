@@ -31,13 +31,13 @@ class ExecutorLink:
         self._again = again
 
     def tell(self, event: Event) -> None:
-        for message in self._messages(event):
+        for message in self._translate_event(event):
             self.link.send(message)
 
     def close(self) -> None:
         self.link.close()
 
-    def _messages(self, event: Event) -> Iterator[WireMessage]:
+    def _translate_event(self, event: Event) -> Iterator[WireMessage]:
         """Yield the libprocess messages that are equivalent to an event. Some events have none."""
         framework_id = self._framework.info_id
         if event.subscribed and self._again:
@@ -48,10 +48,10 @@ class ExecutorLink:
                 subscribed.executor_info, framework_id, subscribed.framework_info, self._agent_id, subscribed.agent_info
             )
         elif event.launch:
-            yield self._run(event.launch.task)
+            yield self._make_run_message(event.launch.task)
         elif event.launch_group:
             # The driver has no message for task groups, so the tasks are sent one by one.
-            yield from map(self._run, event.launch_group.task_group.tasks)
+            yield from map(self._make_run_message, event.launch_group.task_group.tasks)
         elif event.kill:
             yield messages.KillTaskMessage(framework_id, event.kill.task_id, event.kill.kill_policy)
         elif event.acknowledged:
@@ -63,5 +63,5 @@ class ExecutorLink:
         elif event.type is Event.Type.SHUTDOWN:
             yield messages.ShutdownExecutorMessage()
 
-    def _run(self, task: TaskInfo) -> WireMessage:
+    def _make_run_message(self, task: TaskInfo) -> WireMessage:
         return messages.RunTaskMessage(self._framework.info, task, self._framework.info_id, pid="")

@@ -50,7 +50,7 @@ _SIGNALLED = 128
 """A shell reports a command that was killed by a signal as this number plus the signal's."""
 
 
-class Kept(msgspec.Struct, frozen=True):
+class ContainerRecord(msgspec.Struct, frozen=True):
     """The checkpoint of one container."""
 
     id: ContainerID = field(name="id")
@@ -72,7 +72,7 @@ class NestedCheckpoint:
     def __init__(self, work_dir: str) -> None:
         self._folder = Path(work_dir, "meta", "nested")
 
-    def keep(self, name: str, record: Kept) -> None:
+    def save(self, name: str, record: ContainerRecord) -> None:
         """Write the checkpoint of a container. Raises OSError."""
         self._folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         path = self._path(name)
@@ -88,18 +88,18 @@ class NestedCheckpoint:
         self._folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         return open(os.open(self._status_path(name), os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb")
 
-    def status(self, name: str) -> int | None:
+    def read_status(self, name: str) -> int | None:
         """Return the exit status that the wrapper shell wrote, encoded as by waitpid(2), or None if it wrote none."""
         try:
-            return wait_status(int(self._status_path(name).read_text()) << 8)
+            return unwrap_status(int(self._status_path(name).read_text()) << 8)
         except (OSError, ValueError):
             return None
 
-    def all(self) -> Iterator[Kept]:
+    def read_all(self) -> Iterator[ContainerRecord]:
         """Read all checkpoints, except unreadable ones."""
         for path in self._folder.glob("*.json"):
             with suppress(OSError, msgspec.MsgspecError):
-                yield msgspec.json.decode(path.read_bytes(), type=Kept)
+                yield msgspec.json.decode(path.read_bytes(), type=ContainerRecord)
 
     def _path(self, name: str) -> Path:
         # The name is hashed, because that of a deeply nested container would be too long for a file name.
@@ -109,7 +109,7 @@ class NestedCheckpoint:
         return self._path(name).with_suffix(".status")
 
 
-def wait_status(status: int) -> int:
+def unwrap_status(status: int) -> int:
     """Convert the wrapper shell's wait status into that of the command it ran. Both are encoded as by waitpid(2)."""
     code = os.WEXITSTATUS(status) if os.WIFEXITED(status) else 0
     return code - _SIGNALLED if _SIGNALLED < code < _SIGNALLED + signal.NSIG else status

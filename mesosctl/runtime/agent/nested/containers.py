@@ -29,29 +29,29 @@ import msgspec
 from mesosctl.runtime.agent.containerizer.base import Holding
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.fetching import Destination
-from mesosctl.runtime.agent.nested.checkpoint import KEEP_STATUS, Kept, NestedCheckpoint, wait_status
-from mesosctl.runtime.agent.nested.entry import entry
+from mesosctl.runtime.agent.nested.checkpoint import KEEP_STATUS, ContainerRecord, NestedCheckpoint, unwrap_status
+from mesosctl.runtime.agent.nested.entry import build_entry
 from mesosctl.runtime.agent.nested.groups import NestedGroups
 from mesosctl.runtime.agent.nested.switchboard import Switchboard
 from mesosctl.runtime.agent.nested.volumes import make_volumes
 from mesosctl.runtime.agent.records import ExecutorState, LaunchError
 from mesosctl.runtime.agent.sandbox import directory_within, open_output
 from mesosctl.runtime.agent.secret_files import SecretFiles
-from mesosctl.runtime.agent.statistics import usages_of_processes
+from mesosctl.runtime.agent.statistics import read_process_usage
 from mesosctl.runtime.background import start_one_off
-from mesosctl.runtime.process.exits import exit_of
+from mesosctl.runtime.process.exits import watch_exit
 from mesosctl.runtime.process.processes import (
     adopt_orphans,
-    descendants,
+    find_descendants,
+    find_members,
     forgo_new_privileges,
     kill_all,
     kill_tree,
-    members,
     signal_all,
     start_time,
 )
-from mesosctl.runtime.process.task_process import command_line, in_session, with_environment
-from mesosctl.runtime.process.user import identity, user_variables
+from mesosctl.runtime.process.task_process import command_line, with_environment, wrap_in_setsid
+from mesosctl.runtime.process.user import build_user_arguments, user_variables
 from mesosctl.runtime.protocol.basics import ContainerID
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, TTYInfo
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
@@ -174,7 +174,7 @@ class NestedContainers:
         self._containers: dict[str, NestedContainer] = {}
         self._launching: set[str] = set()
         self._checkpoint = NestedCheckpoint(work_dir)
-        self._over: list[NestedContainer] = []
+        self._awaiting_cleanup: list[NestedContainer] = []
         """The containers whose first processes have exited, and that `_clean_up` has yet to reap."""
 
     async def launch(
@@ -197,10 +197,10 @@ class NestedContainers:
         if name in self._containers or name in self._launching:
             return False
 
-        parent = self._surroundings(container_id.parent) if container_id.parent else None
+        parent = self._find_surroundings(container_id.parent) if container_id.parent else None
         self._launching.add(name)
         try:
-            surroundings = parent if session and parent else self._prepare(container_id, command, info, parent)
+            surroundings = parent if session and parent else self._create_sandbox(container_id, command, info, parent)
             defaults = user_variables(surroundings.user, surroundings.directory) | dict(self._variables)
             environment = with_environment({**defaults, **surroundings.environment}, command.environment)
             surroundings = replace(surroundings, environment=environment)
@@ -210,11 +210,11 @@ class NestedContainers:
             await self._fetch(command.uris, Destination(name, surroundings.directory, surroundings.user))
             if container_id.parent:
                 # Raises NotFoundError if the parent has exited during the fetch.
-                self._surroundings(container_id.parent)
+                self._find_surroundings(container_id.parent)
                 if not session:
                     self._groups.create(container_id, held)
 
-            self._enter(self._start(container_id, command, info, surroundings, session=session))
+            self._register(self._start_process(container_id, command, info, surroundings, session=session))
         except (OSError, ValueError, LookupError, subprocess.SubprocessError) as error:
             raise LaunchError(str(error)) from None
         finally:
@@ -229,7 +229,7 @@ class NestedContainers:
         `roots` are the ids of the outermost containers that are still running. Containers outside of them are killed.
         So are attachable containers, whose input and output went through the previous agent.
         """
-        for record in self._checkpoint.all():
+        for record in self._checkpoint.read_all():
             surroundings = Surroundings(record.directory, record.user, record.environment, outlives=True)
             container = NestedContainer(
                 id=record.id,
@@ -247,7 +247,7 @@ class NestedContainers:
                 self._secrets.remove(name_of(record.id))
                 if root_of(record.id).value in roots:
                     self._containers[name_of(record.id)] = container
-                    container.ended.set_result(self._checkpoint.status(name_of(record.id)))
+                    container.ended.set_result(self._checkpoint.read_status(name_of(record.id)))
                 else:
                     self._checkpoint.forget(name_of(record.id))
                 continue
@@ -273,7 +273,7 @@ class NestedContainers:
         if container := self._containers.get(name_of(container_id)):
             return container.surroundings.user
         with suppress(NotFoundError):
-            return self._surroundings(container_id.parent).user if container_id.parent else None
+            return self._find_surroundings(container_id.parent).user if container_id.parent else None
         return None
 
     async def wait(self, container_id: ContainerID) -> int | None:
@@ -295,9 +295,9 @@ class NestedContainers:
         container.is_stopping = number == signal.SIGTERM and cgroup_pids is not None
         if container.is_forking:
             # The first process only waits for the command, so the signal goes to the other processes.
-            signal_all(None, (cgroup_pids or members(container.pid)) - {container.pid}, number)
+            signal_all(None, (cgroup_pids or find_members(container.pid)) - {container.pid}, number)
         elif container.has_first_process:
-            signal_all(container.pid, cgroup_pids or descendants(container.pid), number)
+            signal_all(container.pid, cgroup_pids or find_descendants(container.pid), number)
         else:
             signal_all(None, cgroup_pids or (), number)
 
@@ -313,19 +313,19 @@ class NestedContainers:
         if not self.find(container_id).ended.done():
             raise RunningError("Nested container has not terminated yet")
         name = name_of(container_id)
-        for member in [name, *self._within(name)]:
+        for member in [name, *self._list_names_within(name)]:
             self._forget(member)
 
     def destroy_within(self, name: str) -> None:
         """Kill all containers that are nested, at any depth, in the container `name`."""
-        for inner in self._within(name):
+        for inner in self._list_names_within(name):
             if not self._containers[inner].ended.done():
                 self._destroy(self._containers[inner])
 
     def forget_within(self, name: str) -> None:
         """Kill and forget the containers within an outermost container that has ended."""
         self.destroy_within(name)
-        for inner in self._within(name):
+        for inner in self._list_names_within(name):
             self._forget(inner)
 
     def _forget(self, name: str) -> None:
@@ -337,7 +337,7 @@ class NestedContainers:
 
         This blocks, so do not call it on the event loop. Raises OSError.
         """
-        by_pid = usages_of_processes([container.pid for container in containers])
+        by_pid = read_process_usage([container.pid for container in containers])
         return {
             container.id.value: msgspec.structs.replace(by_pid[container.pid], **self._groups.usage(container.id))
             for container in containers
@@ -348,11 +348,11 @@ class NestedContainers:
         """Return the containers that have not ended."""
         return [container for container in self._containers.values() if not container.ended.done()]
 
-    def _within(self, name: str) -> list[str]:
+    def _list_names_within(self, name: str) -> list[str]:
         """Return the names of all containers that are nested, at any depth, in the container `name`."""
         return [other for other in self._containers if other.startswith(f"{name}.")]
 
-    def _surroundings(self, container_id: ContainerID) -> Surroundings:
+    def _find_surroundings(self, container_id: ContainerID) -> Surroundings:
         """Return what a new container inherits from the running container `container_id`. Raises NotFoundError.
 
         The id may be that of a container started here, or that of an executor's container.
@@ -365,7 +365,7 @@ class NestedContainers:
             raise NotFoundError(container_id)
         return surroundings
 
-    def _outermost(self, container_id: ContainerID) -> str:
+    def _find_trusted_root(self, container_id: ContainerID) -> str:
         """Return an ancestor directory of the container's sandbox that no task can replace.
 
         This is the sandbox of the enclosing executor or, if there is none, the agent's work directory.
@@ -373,7 +373,7 @@ class NestedContainers:
         executor = self._executor(root_of(container_id).value) if container_id.parent else None
         return executor.directory if executor else self._work_dir
 
-    def _prepare(
+    def _create_sandbox(
         self, container_id: ContainerID, command: CommandInfo, info: ContainerInfo | None, parent: Surroundings | None
     ) -> Surroundings:
         """Create a container's sandbox with its output files and volumes, and return where and as whom it runs.
@@ -384,7 +384,7 @@ class NestedContainers:
         user = command_user or (parent.user if parent else None)
         directory = Path(parent.directory if parent else self._work_dir, CONTAINERS, container_id.value)
 
-        outermost = self._outermost(container_id)
+        outermost = self._find_trusted_root(container_id)
         with directory_within(outermost, directory, user) as opened:
             for output in ("stdout", "stderr"):
                 open_output(str(opened), output, user).close()
@@ -394,7 +394,7 @@ class NestedContainers:
             make_volumes(info, outermost, directory, Path(parent.directory) if parent else None, user, secrets)
         return Surroundings(str(directory), user, base_environment(str(directory), self._ip))
 
-    def _start(
+    def _start_process(
         self,
         container_id: ContainerID,
         command: CommandInfo,
@@ -426,7 +426,7 @@ class NestedContainers:
         inside, user = surroundings.inside, surroundings.user
         groups = self._groups.directories(container_id)
         container_entry = (
-            entry(inside, groups, surroundings.directory, user, surroundings.environment) if inside else None
+            build_entry(inside, groups, surroundings.directory, user, surroundings.environment) if inside else None
         )
         if container_entry:
             # The entry command starts as the agent's user, and switches to the container's user itself.
@@ -445,7 +445,7 @@ class NestedContainers:
         spawn = partial(_spawn, executable, arguments, spawn_surroundings, user, tty, preparations)
 
         switchboard: Switchboard | None = None
-        open_log = partial(_open_output, self._outermost(container_id), surroundings)
+        open_log = partial(_open_output, self._find_trusted_root(container_id), surroundings)
         if attachable:
             switchboard = Switchboard(tty, surroundings.user, None if session else open_log)
             pid = self._spawn_attached(spawn, switchboard)
@@ -453,7 +453,7 @@ class NestedContainers:
             with (
                 open_log("stdout") as stdout,
                 open_log("stderr") as stderr,
-                self._status_file(container_id, surroundings) as file,
+                self._open_stdin(container_id, surroundings) as file,
             ):
                 pid = spawn(file.fileno(), stdout.fileno(), stderr.fileno())
         is_forking = container_entry is not None and container_entry.is_forking
@@ -478,7 +478,7 @@ class NestedContainers:
         ends.close()
         return pid
 
-    def _status_file(self, container_id: ContainerID, surroundings: Surroundings) -> BinaryIO:
+    def _open_stdin(self, container_id: ContainerID, surroundings: Surroundings) -> BinaryIO:
         """Open the file that becomes descriptor 0 of a container that is not attachable.
 
         If the container may outlive the agent, this is the file to which the wrapper shell writes the exit status.
@@ -488,12 +488,12 @@ class NestedContainers:
             return self._checkpoint.open_status(name_of(container_id))
         return open(os.devnull, "rb")
 
-    def _enter(self, container: NestedContainer) -> None:
+    def _register(self, container: NestedContainer) -> None:
         """Start watching a new container, and checkpoint it. A failure to checkpoint is only logged."""
         self._watch(container)
 
         surroundings, pid = container.surroundings, container.pid
-        record = Kept(
+        record = ContainerRecord(
             id=container.id,
             directory=surroundings.directory,
             user=surroundings.user,
@@ -505,15 +505,15 @@ class NestedContainers:
         )
 
         try:
-            self._checkpoint.keep(name_of(container.id), record)
+            self._checkpoint.save(name_of(container.id), record)
         except OSError as error:
             log.error("Cannot checkpoint container %s: %s", name_of(container.id), error)
 
     def _watch(self, container: NestedContainer) -> None:
         self._containers[name_of(container.id)] = container
-        exit_of(container.pid).add_done_callback(lambda _: self._ended(container))
+        watch_exit(container.pid).add_done_callback(lambda _: self._on_first_process_exit(container))
 
-    def _ended(self, container: NestedContainer, tries: int = _KILL_TRIES) -> None:
+    def _on_first_process_exit(self, container: NestedContainer, tries: int = _KILL_TRIES) -> None:
         """Wait until the container's other processes are gone too, and then schedule its cleanup.
 
         During a grace period the other processes are left to exit by themselves. Otherwise they are killed, at most
@@ -524,15 +524,15 @@ class NestedContainers:
             if not container.is_stopping:
                 self._destroy(container)
                 tries -= 1
-            asyncio.get_running_loop().call_later(_POLL_SECONDS, self._ended, container, tries)
+            asyncio.get_running_loop().call_later(_POLL_SECONDS, self._on_first_process_exit, container, tries)
             return
 
         self.destroy_within(name_of(container.id))
         self._secrets.remove(name_of(container.id))
-        if not self._over:
+        if not self._awaiting_cleanup:
             # One call handles all containers that exit in this iteration of the event loop.
             asyncio.get_running_loop().call_soon(self._clean_up)
-        self._over.append(container)
+        self._awaiting_cleanup.append(container)
 
     def _clean_up(self) -> None:
         """Kill what is left of the containers that have exited, reap their first processes, and publish their statuses.
@@ -540,7 +540,7 @@ class NestedContainers:
         Killing must come before reaping. The leftovers are found by session id, which is the pid of the first process,
         and that pid cannot be reused until the process has been reaped.
         """
-        exited, self._over = self._over, []
+        exited, self._awaiting_cleanup = self._awaiting_cleanup, []
         # A recovered container's process is not our child, so its pid may already have been reused.
         session_leaders = [
             container.pid
@@ -552,9 +552,9 @@ class NestedContainers:
         for container in exited:
             if container.started is None:
                 _, status = os.waitpid(container.pid, 0)
-                container.ended.set_result(wait_status(status) if container.is_wrapped else status)
+                container.ended.set_result(unwrap_status(status) if container.is_wrapped else status)
             else:
-                container.ended.set_result(self._checkpoint.status(name_of(container.id)))
+                container.ended.set_result(self._checkpoint.read_status(name_of(container.id)))
             if container.switchboard:
                 start_one_off(container.switchboard.finish())
 
@@ -587,7 +587,7 @@ def _spawn(
             preparation()
 
     if tty:
-        executable, arguments = in_session(executable, arguments)
+        executable, arguments = wrap_in_setsid(executable, arguments)
     process = subprocess.Popen(
         arguments,
         executable=executable,
@@ -598,7 +598,7 @@ def _spawn(
         stderr=stderr,
         start_new_session=tty is None,
         preexec_fn=prepare if preparations else None,
-        **identity(user),
+        **build_user_arguments(user),
     )
     # `_clean_up` reaps the process. This keeps Popen from doing so first.
     process.returncode = 0

@@ -15,10 +15,10 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from pathlib import Path
 
-from mesosctl.runtime.agent.nested.switchboard import END_OF_INPUT, Audience
+from mesosctl.runtime.agent.nested.switchboard import END_OF_INPUT, AttachableIO
 from mesosctl.runtime.background import start_one_off
-from mesosctl.runtime.docker.engine import STDERR, Engine, EngineError, frames
-from mesosctl.runtime.process.processes import members
+from mesosctl.runtime.docker.engine import STDERR, Engine, EngineError, read_frames
+from mesosctl.runtime.process.processes import find_members
 from mesosctl.runtime.process.task_process import SHELL, command_line, with_environment
 from mesosctl.runtime.protocol.agent import ProcessIO
 from mesosctl.runtime.protocol.containers import CommandInfo, TTYInfo
@@ -31,7 +31,7 @@ _START_TRIES = 600
 _Type = ProcessIO.Data.Type
 
 
-class DockerSession(Audience):
+class DockerSession(AttachableIO):
     """A command that runs in a Docker container, and the clients that are attached to it.
 
     The future `ended` resolves to the command's status, encoded as by waitpid(2), or to None if the engine does not
@@ -44,7 +44,7 @@ class DockerSession(Audience):
         self._container = container
         self._tty = tty
         self._id = ""
-        self._working: set[asyncio.Task[None]] = set()
+        self._background_tasks: set[asyncio.Task[None]] = set()
         self._resizing = asyncio.Lock()
         self.ended: asyncio.Future[int | None] = asyncio.get_running_loop().create_future()
 
@@ -65,10 +65,10 @@ class DockerSession(Audience):
         if self._tty:
             # Docker engines before 23.0 ignore the initial size.
             await self._resize(self._tty)
-        self._spawn(lambda: self._pump(reader))
+        self._run_in_background(lambda: self._relay_output(reader))
 
     def resize(self, tty: TTYInfo) -> None:
-        self._spawn(lambda: self._resize(tty))
+        self._run_in_background(lambda: self._resize(tty))
 
     async def _resize(self, tty: TTYInfo) -> None:
         async with self._resizing:
@@ -92,17 +92,17 @@ class DockerSession(Audience):
     def kill(self, number: int) -> None:
         """Send the signal `number` to the command and all its descendants, in the background."""
         if not self.ended.done():
-            self._spawn(lambda: self._signal(number))
+            self._run_in_background(lambda: self._send_signal(number))
 
     async def close(self) -> None:
         """Kill the command, and stop using the engine. Raises EngineError."""
         try:
-            await self._signal(signal.SIGKILL)
+            await self._send_signal(signal.SIGKILL)
         finally:
-            for task in self._working:
+            for task in self._background_tasks:
                 task.cancel()
 
-    async def _signal(self, number: int) -> None:
+    async def _send_signal(self, number: int) -> None:
         """Send the signal `number` to the command and its descendants. Do nothing if the command has exited."""
         # Wait until the engine reports the command's pid.
         for _ in range(_START_TRIES):
@@ -117,7 +117,9 @@ class DockerSession(Audience):
 
         # If the agent runs in another PID namespace than the engine, the pid belongs to an unrelated process. So only
         # processes in the container's control group are signalled.
-        pids = [pid for pid in members(exec_info["Pid"]) if exec_info["ContainerID"] in _about_process(pid, "cgroup")]
+        pids = [
+            pid for pid in find_members(exec_info["Pid"]) if exec_info["ContainerID"] in _read_proc_file(pid, "cgroup")
+        ]
         denied_pids = []
         # The command's own process comes first.
         for pid in sorted(pids, key=exec_info["Pid"].__ne__):
@@ -127,13 +129,13 @@ class DockerSession(Audience):
                 continue
             except PermissionError:
                 # Note the pid that the process has inside the container, which is the last one on the NSpid line.
-                denied_pids += _about_process(pid, "status").partition("NSpid:")[2].partition("\n")[0].split()[-1:]
+                denied_pids += _read_proc_file(pid, "status").partition("NSpid:")[2].partition("\n")[0].split()[-1:]
 
         # An agent that is not root may lack the permission. It then runs `kill` inside the container.
         if denied_pids:
             await self._engine.run(self._container, [SHELL, "-c", f"kill -{int(number)} {' '.join(denied_pids)}"], [])
 
-    async def _pump(self, reader: asyncio.StreamReader) -> None:
+    async def _relay_output(self, reader: asyncio.StreamReader) -> None:
         """Forward the command's output to the attached clients until it ends, and then publish the exit status."""
         status = None
         try:
@@ -142,7 +144,7 @@ class DockerSession(Audience):
                     while data := await reader.read(_CHUNK_BYTES):
                         await self._send(_Type.STDOUT, data)
                 else:
-                    async for stream, data in frames(reader):
+                    async for stream, data in read_frames(reader):
                         await self._send(_Type.STDERR if stream == STDERR else _Type.STDOUT, data)
 
             while (exec_info := await self._engine.inspect_exec(self._id)) and exec_info["ExitCode"] is None:
@@ -152,23 +154,23 @@ class DockerSession(Audience):
         finally:
             self._writer.close()
             self.ended.set_result(status)
-            await self._end()
+            await self._end_output()
 
-    def _spawn(self, work: Callable[[], Awaitable[None]]) -> None:
+    def _run_in_background(self, work: Callable[[], Awaitable[None]]) -> None:
         """Run `work` as a task that `close` cancels. Errors of the engine are logged."""
 
-        async def logged() -> None:
+        async def run_and_log_errors() -> None:
             try:
                 await work()
             except EngineError as error:
                 log.warning("Session in %s: %s", self._container, error)
 
-        task = start_one_off(logged())
-        self._working.add(task)
-        task.add_done_callback(self._working.discard)
+        task = start_one_off(run_and_log_errors())
+        self._background_tasks.add(task)
+        task.add_done_callback(self._background_tasks.discard)
 
 
-def _about_process(pid: int, name: str) -> str:
+def _read_proc_file(pid: int, name: str) -> str:
     """Return the content of /proc/PID/NAME, or "" if it cannot be read."""
     try:
         return Path(f"/proc/{pid}/{name}").read_text(errors="replace")

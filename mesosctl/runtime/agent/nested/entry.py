@@ -12,11 +12,11 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from mesosctl.runtime.process.user import identity
+from mesosctl.runtime.process.user import build_user_arguments
 
 _NAMESPACES = {"mnt": "mount", "pid_for_children": "pid", "ipc": "ipc", "net": "net", "uts": "uts"}
 """Maps the name of each namespace in /proc/PID/ns to the option of nsenter(1) that enters it."""
-_JOIN = """\
+_JOIN_CGROUPS = """\
 while test "$1" != --; do
     if test -f "$1/tasks"; then echo 0 >"$1/tasks"; else echo 0 >"$1/cgroup.procs"; fi || exit 125
     shift
@@ -27,9 +27,9 @@ exec "$@\""""
 
 It prefers the file `tasks` of cgroup v1, through which joining is faster (see `runtime/process/spawn.py`).
 """
-_GO = 'cd "$1" && shift && exec "$@"'
-_VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
-_HELD = "MESOS_HELD_"
+_CHANGE_DIRECTORY = 'cd "$1" && shift && exec "$@"'
+_VARIABLE_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+_HIDDEN_PREFIX = "MESOS_HELD_"
 """The container's environment variables carry this prefix until the process has switched to the container's user."""
 
 
@@ -47,7 +47,7 @@ class ContainerEntry:
     """
 
 
-def entry(
+def build_entry(
     pid: int, groups: Sequence[str], directory: str, user: str | None, environment: Mapping[str, str]
 ) -> ContainerEntry | None:
     """Return the command prefix and environment for entering the container of process `pid`.
@@ -55,29 +55,29 @@ def entry(
     `groups` are the directories of the control groups to join. The result is None if there are neither control groups
     nor namespaces to enter. Raises OSError and LookupError.
     """
-    namespaces = _namespaces(pid)
+    namespaces = _find_separate_namespaces(pid)
     if not groups and not namespaces:
         return None
 
-    command = ["/bin/sh", "-c", _JOIN, "sh", *groups, "--"]
+    command = ["/bin/sh", "-c", _JOIN_CGROUPS, "sh", *groups, "--"]
     if namespaces:
         command += ["nsenter", *(f"--{option}=/proc/{pid}/ns/{name}" for name, option in namespaces.items()), "--"]
-        command += ["/bin/sh", "-c", _GO, "sh", directory]
-    if ids := identity(user):
+        command += ["/bin/sh", "-c", _CHANGE_DIRECTORY, "sh", directory]
+    if ids := build_user_arguments(user):
         command += ["setpriv", f"--reuid={ids['user']}", f"--regid={ids['group']}", "--init-groups", "--"]
 
     # The steps above run as root, so the container's PATH or LD_PRELOAD must not take effect until the user has
     # changed. The variables are passed under other names, and a last shell restores them.
-    names = [*filter(_VARIABLE.fullmatch, environment)]
-    hidden = {f"{_HELD}{name}": environment[name] for name in names}
-    restore = "".join(f'export {name}="${_HELD}{name}"; unset {_HELD}{name}; ' for name in names)
+    names = [*filter(_VARIABLE_NAME.fullmatch, environment)]
+    hidden = {f"{_HIDDEN_PREFIX}{name}": environment[name] for name in names}
+    restore = "".join(f'export {name}="${_HIDDEN_PREFIX}{name}"; unset {_HIDDEN_PREFIX}{name}; ' for name in names)
     command += ["/bin/sh", "-c", f'{restore}exec "$@"', "sh"]
     return ContainerEntry(
         command, {"PATH": os.environ.get("PATH", os.defpath), **hidden}, "pid_for_children" in namespaces
     )
 
 
-def _namespaces(pid: int) -> dict[str, str]:
+def _find_separate_namespaces(pid: int) -> dict[str, str]:
     """Return the entries of `_NAMESPACES` for the namespaces that process `pid` does not share with the agent."""
 
     def is_own(name: str) -> bool:

@@ -23,16 +23,16 @@ class NestedGroups:
     def create(self, container_id: ContainerID, held: Holding | None) -> None:
         """Create the groups of a container, with limits of its own if `held` is given. Raises OSError."""
         for isolator in self._isolators:
-            isolator.nest(_name(container_id), held)
+            isolator.prepare_nested(_make_group_name(container_id), held)
 
     def directories(self, container_id: ContainerID) -> list[str]:
         """Return the directories of the control groups that a new process of a container must join."""
-        name = _name(container_id)
-        return list(dict.fromkeys(path for isolator in self._isolators for path in isolator.cgroups(name)))
+        name = _make_group_name(container_id)
+        return list(dict.fromkeys(path for isolator in self._isolators for path in isolator.list_cgroups(name)))
 
     def processes(self, container_id: ContainerID) -> set[int] | None:
         """Return all processes of a container, or None if it has no group of its own."""
-        answers = (isolator.processes(_name(container_id)) for isolator in self._isolators)
+        answers = (isolator.list_processes(_make_group_name(container_id)) for isolator in self._isolators)
         return next((pids for pids in answers if pids is not None), None)
 
     def usage(self, container_id: ContainerID) -> Json:
@@ -43,11 +43,11 @@ class NestedGroups:
         fields: Json = {}
         for isolator in self._isolators:
             with suppress(OSError):  # the container has no such group of its own, and shares its parent's
-                fields |= isolator.usage(_name(container_id))
+                fields |= isolator.read_usage(_make_group_name(container_id))
         return fields
 
 
-def _name(container_id: ContainerID) -> str:
+def _make_group_name(container_id: ContainerID) -> str:
     """Return the name of a container's control group, which is made of its ancestors' ids and its own."""
     ids = [container_id.value]
     while container_id.parent:

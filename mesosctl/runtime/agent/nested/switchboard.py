@@ -20,7 +20,7 @@ from mesosctl.runtime.protocol.agent import ProcessIO
 from mesosctl.runtime.protocol.containers import TTYInfo
 
 _CHUNK_BYTES = 64 * 1024
-_WAITING = 64
+_MAX_BUFFERED_RECORDS = 64
 """The most records that are buffered for a client."""
 END_OF_INPUT = b"\x04"
 """Ctrl-D, at which a terminal reports the end of input."""
@@ -28,7 +28,7 @@ END_OF_INPUT = b"\x04"
 Data = ProcessIO.Data
 
 
-class Ends:
+class ContainerEnds:
     """The file descriptors that a container gets as stdin, stdout and stderr.
 
     The agent closes its copies once the container has started.
@@ -42,7 +42,7 @@ class Ends:
             os.close(descriptor)
 
 
-class Audience(ABC):
+class AttachableIO(ABC):
     """The input and output of a container, as attached clients see them.
 
     This class distributes the output to one queue per client. A subclass connects it to the container's processes.
@@ -52,9 +52,9 @@ class Audience(ABC):
         self.is_terminal = is_terminal
         self.input_taken = False
         """Whether a client is attached to the input. Only one may be at a time."""
-        self._attached: set[asyncio.Queue[ProcessIO | None]] = set()
-        self._early: asyncio.Queue[ProcessIO | None] | None = asyncio.Queue(_WAITING)
-        self._attached.add(self._early)
+        self._client_queues: set[asyncio.Queue[ProcessIO | None]] = set()
+        self._first_client_queue: asyncio.Queue[ProcessIO | None] | None = asyncio.Queue(_MAX_BUFFERED_RECORDS)
+        self._client_queues.add(self._first_client_queue)
         self._finished = False
 
     @abstractmethod
@@ -71,14 +71,14 @@ class Audience(ABC):
 
         The first client also gets the output that was buffered before it attached.
         """
-        queue = self._early or asyncio.Queue(_WAITING)
-        self._early = None
-        self._attached.add(queue)
+        queue = self._first_client_queue or asyncio.Queue(_MAX_BUFFERED_RECORDS)
+        self._first_client_queue = None
+        self._client_queues.add(queue)
         try:
             while not (self._finished and queue.empty()) and (record := await queue.get()) is not None:
                 yield record
         finally:
-            self._attached.discard(queue)
+            self._client_queues.discard(queue)
             # Unblock `_deliver`, which may be waiting for room in this queue.
             while not queue.empty():
                 queue.get_nowait()
@@ -86,20 +86,20 @@ class Audience(ABC):
     async def _send(self, stream: Data.Type, data: bytes) -> None:
         await self._deliver(ProcessIO(type=ProcessIO.Type.DATA, data=Data(stream, data)))
 
-    async def _end(self) -> None:
+    async def _end_output(self) -> None:
         self._finished = True
         await self._deliver(None)
 
     async def _deliver(self, record: ProcessIO | None) -> None:
         """Put a record into every client's queue, waiting while a queue is full. None marks the end of the output."""
-        for queue in list(self._attached):
+        for queue in list(self._client_queues):
             # Nobody reads this queue yet, so drop the oldest record instead of blocking the container.
-            if queue is self._early and queue.full():
+            if queue is self._first_client_queue and queue.full():
                 queue.get_nowait()
             await queue.put(record)
 
 
-class Switchboard(Audience):
+class Switchboard(AttachableIO):
     """The pipes or the terminal of a container whose process the agent starts itself."""
 
     def __init__(self, tty: TTYInfo | None, user: str | None, keep: Callable[[str], BinaryIO] | None) -> None:
@@ -113,14 +113,14 @@ class Switchboard(Audience):
 
         if tty is not None:
             master, slave = open_terminal(tty, user)
-            self.ends = Ends(slave, slave, slave)
+            self.ends = ContainerEnds(slave, slave, slave)
             self._stdin = master
             self._outputs = [_Output(master, Data.Type.STDOUT, keep("stdout") if keep else None)]
         else:
             stdin, self._stdin = os.pipe()
             stdout, stdout_end = os.pipe()
             stderr, stderr_end = os.pipe()
-            self.ends = Ends(stdin, stdout_end, stderr_end)
+            self.ends = ContainerEnds(stdin, stdout_end, stderr_end)
             self._outputs = [
                 _Output(stdout, Data.Type.STDOUT, keep("stdout") if keep else None),
                 _Output(stderr, Data.Type.STDERR, keep("stderr") if keep else None),
@@ -128,7 +128,7 @@ class Switchboard(Audience):
 
         for descriptor in {self._stdin, *(output.descriptor for output in self._outputs)}:
             os.set_blocking(descriptor, False)
-        self._pumps = asyncio.gather(*(self._pump(output) for output in self._outputs))
+        self._pumps = asyncio.gather(*(self._relay_output(output) for output in self._outputs))
 
     def resize(self, tty: TTYInfo) -> None:
         """Resize the terminal."""
@@ -141,7 +141,7 @@ class Switchboard(Audience):
             try:
                 data = data[os.write(self._stdin, data) :]
             except BlockingIOError:
-                await _ready(self._stdin, write=True)
+                await _wait_until_ready(self._stdin, write=True)
             except OSError:
                 self.close_input()
 
@@ -166,10 +166,10 @@ class Switchboard(Audience):
         self._input_open = False
         for output in self._outputs:
             output.close()
-        await self._end()
+        await self._end_output()
 
-    async def _pump(self, output: _Output) -> None:
-        async for data in _chunks(output.descriptor):
+    async def _relay_output(self, output: _Output) -> None:
+        async for data in _read_chunks(output.descriptor):
             if output.file:
                 output.file.write(data)
             await self._send(output.type, data)
@@ -189,13 +189,13 @@ class _Output:
             self.file.close()
 
 
-async def _chunks(descriptor: int) -> AsyncIterator[bytes]:
+async def _read_chunks(descriptor: int) -> AsyncIterator[bytes]:
     """Yield the data from a non-blocking descriptor until the end of the file."""
     while True:
         try:
             data = os.read(descriptor, _CHUNK_BYTES)
         except BlockingIOError:
-            await _ready(descriptor)
+            await _wait_until_ready(descriptor)
             continue
         except OSError:  # a terminal that no process has open any more
             return
@@ -204,7 +204,7 @@ async def _chunks(descriptor: int) -> AsyncIterator[bytes]:
         yield data
 
 
-async def _ready(descriptor: int, *, write: bool = False) -> None:
+async def _wait_until_ready(descriptor: int, *, write: bool = False) -> None:
     """Wait until a descriptor can be read or written."""
     loop = asyncio.get_running_loop()
     ready = asyncio.Event()

@@ -15,7 +15,7 @@ from mesosctl.runtime.agent.sandbox import directory_within, link_within
 from mesosctl.runtime.agent.secret_files import is_secret
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.resources import Volume
-from mesosctl.runtime.task_fields import Place, refused_field
+from mesosctl.runtime.task_fields import Place, describe_unsupported_field
 
 SandboxPath = Volume.Source.SandboxPath
 
@@ -36,17 +36,17 @@ def make_volumes(
     """
     if info.type is ContainerInfo.Type.DOCKER:
         raise ValueError("A nested container cannot be of type DOCKER")
-    if problem := refused_field(info, Place.POD, "container"):
+    if problem := describe_unsupported_field(info, Place.POD, "container"):
         raise ValueError(problem)
 
     for volume in info.volumes:
-        target = Path(secrets[volume.container_path]) if is_secret(volume) else _target(volume, sandbox, parent)
-        _link(volume, target, outermost, sandbox, owner)
+        target = Path(secrets[volume.container_path]) if is_secret(volume) else _find_source(volume, sandbox, parent)
+        _link_volume(volume, target, outermost, sandbox, owner)
 
 
-def _link(volume: Volume, target: Path, outermost: str, sandbox: Path, owner: str | None) -> None:
+def _link_volume(volume: Volume, target: Path, outermost: str, sandbox: Path, owner: str | None) -> None:
     """Link the volume's `container_path` to `target`, which is created as a directory if it is missing."""
-    link = sandbox / _inside(volume.container_path)
+    link = sandbox / _require_within_sandbox(volume.container_path)
     if not target.exists():
         # Entering the directory creates it.
         with directory_within(outermost, target, owner):
@@ -57,15 +57,15 @@ def _link(volume: Volume, target: Path, outermost: str, sandbox: Path, owner: st
         link_within(outermost, link, target.resolve() if target.is_symlink() else target)
 
 
-def _target(volume: Volume, sandbox: Path, parent: Path | None) -> Path:
+def _find_source(volume: Volume, sandbox: Path, parent: Path | None) -> Path:
     """Return the path on the host that a volume refers to. Raises ValueError if it is invalid or unsupported."""
     source = volume.source
     path = source.sandbox_path if source else None
     if source and source.type is Volume.Source.Type.SANDBOX_PATH and path:
         if path.type is SandboxPath.Type.SELF:
-            return sandbox / _inside(path.path)
+            return sandbox / _require_within_sandbox(path.path)
         if path.type is SandboxPath.Type.PARENT and parent:
-            return parent / _inside(path.path)
+            return parent / _require_within_sandbox(path.path)
         raise ValueError("A SANDBOX_PATH volume must be of type SELF or, in a nested container, PARENT")
 
     host = source.host_path.path if source and source.host_path else volume.host_path
@@ -76,7 +76,7 @@ def _target(volume: Volume, sandbox: Path, parent: Path | None) -> Path:
     return Path(host)
 
 
-def _inside(path: str) -> str:
+def _require_within_sandbox(path: str) -> str:
     """Check that a path stays within the sandbox, and return it. Raises ValueError."""
     if os.path.isabs(path) or ".." in Path(path).parts or path in ("", "."):
         raise ValueError(f"'{path}' must be a path within the sandbox")

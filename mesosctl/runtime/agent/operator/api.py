@@ -15,8 +15,14 @@ from aiohttp import hdrs, web
 from mesosctl.runtime.agent.operator import nested, reads
 from mesosctl.runtime.agent.operator.context import AgentContext, Exchange, Function, Streaming
 from mesosctl.runtime.http.audit import describe
-from mesosctl.runtime.http.operator_calls import admit_call, common_functions, not_implemented, problem_of_call, write
-from mesosctl.runtime.http.pieces import Shared
+from mesosctl.runtime.http.operator_calls import (
+    admit_call,
+    common_functions,
+    find_call_problem,
+    not_implemented,
+    respond_to_call,
+)
+from mesosctl.runtime.http.pieces import SharedResponses
 from mesosctl.runtime.http.request_bodies import read_message
 from mesosctl.runtime.http.server import MAX_BODY_BYTES
 from mesosctl.runtime.protocol import agent
@@ -34,15 +40,15 @@ FUNCTIONS: Mapping[Call.Type, Function] = {
 """The handler for each type of call. Each module of this package contributes its own table `FUNCTIONS`."""
 STREAMING: Mapping[Call.Type, Streaming] = {**nested.STREAMING}
 """The handlers of calls whose request or response is a stream. No other call may be streamed."""
-OF_EXECUTORS = {*nested.FUNCTIONS, *nested.STREAMING}
+EXECUTOR_CALLS = {*nested.FUNCTIONS, *nested.STREAMING}
 """The calls that executors may make with their tokens."""
-_OPTIONAL = frozenset({Call.Type.GET_CONTAINERS, Call.Type.PRUNE_IMAGES})
+_CALLS_WITH_OPTIONAL_ARGUMENTS = frozenset({Call.Type.GET_CONTAINERS, Call.Type.PRUNE_IMAGES})
 
 
 class AgentOperatorApi:
     def __init__(self, context: AgentContext) -> None:
         self._context = context
-        self._shared = Shared()
+        self._shared = SharedResponses()
 
     def routes(self) -> list[web.RouteDef]:
         return [web.post("/api/v1", self.handle)]
@@ -58,20 +64,20 @@ class AgentOperatorApi:
             headers.get(hdrs.ACCEPT),
             headers.get("Message-Accept"),
         )
-        calls = _calls(request, media)
+        calls = _read_calls(request, media)
         call = await anext(calls, None)
         if call is None:
             raise Refusal(400, "Received EOF while reading request body")
 
         admit_call(request, call, call.type)
-        if problem := problem_of_call(call, call.type, _OPTIONAL):
+        if problem := find_call_problem(call, call.type, _CALLS_WITH_OPTIONAL_ARGUMENTS):
             raise Refusal(400, f"Failed to validate agent::Call: {problem}")
 
-        context = self._context.of(request)
+        context = self._context.for_request(request)
         is_executor = bool(context.caller and context.caller.container_id)
-        if is_executor and call.type not in OF_EXECUTORS:
+        if is_executor and call.type not in EXECUTOR_CALLS:
             raise Refusal(403, "403 Forbidden.")
-        if call.type in OF_EXECUTORS and (is_executor or context.caller is None):
+        if call.type in EXECUTOR_CALLS and (is_executor or context.caller is None):
             # Do not audit these calls as changes: the default executor makes them for every check of a task.
             describe(request, changes=False)
 
@@ -85,10 +91,10 @@ class AgentOperatorApi:
         function = FUNCTIONS.get(call.type) if call.type else None
         if call.type is None or function is None:
             raise not_implemented()
-        return await write(request, partial(function, context, call), media.accept, call.type, self._shared)
+        return await respond_to_call(request, partial(function, context, call), media.accept, call.type, self._shared)
 
 
-async def _calls(request: web.Request, media: AgentMedia) -> AsyncIterator[Call]:
+async def _read_calls(request: web.Request, media: AgentMedia) -> AsyncIterator[Call]:
     """Yield the single call of a request, or each call if the body is a stream. Raises DecodeError and Refusal."""
     if media.message_content is None:
         yield await read_message(request, Call, media.content)

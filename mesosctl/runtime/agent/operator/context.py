@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from aiohttp import web
 
-from mesosctl.runtime.agent.authorized_view import authorized_view
+from mesosctl.runtime.agent.authorized_view import make_authorized_view
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.nested import NestedContainers
 from mesosctl.runtime.agent.statistics import Usage
@@ -47,9 +47,9 @@ class AgentContext:
     @property
     def visible(self) -> Agent:
         """The part of the agent that the caller may see."""
-        return authorized_view(self.agent, self.permit)
+        return make_authorized_view(self.agent, self.permit)
 
-    def of(self, request: web.Request) -> AgentContext:
+    def for_request(self, request: web.Request) -> AgentContext:
         """Return a copy of this context with the identity and permissions of the request's caller."""
         return replace(self, permit=permit_of(request), caller=principal_of(request))
 

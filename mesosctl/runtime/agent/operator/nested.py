@@ -17,18 +17,18 @@ from typing import TYPE_CHECKING
 from aiohttp import hdrs, web
 
 from mesosctl.runtime.agent.authorized_view import check_container, check_entry, check_launch
-from mesosctl.runtime.agent.containerizer.base import Holding, holding_of
+from mesosctl.runtime.agent.containerizer.base import Holding, compute_nested_holding
 from mesosctl.runtime.agent.nested import (
     NestedContainers,
     NotFoundError,
     RunningError,
 )
 from mesosctl.runtime.agent.nested.containers import name_of, root_of
-from mesosctl.runtime.agent.nested.switchboard import Audience
+from mesosctl.runtime.agent.nested.switchboard import AttachableIO
 from mesosctl.runtime.agent.operator.context import AgentContext, Answer, Exchange, Function, Streaming
 from mesosctl.runtime.agent.records import LaunchError, app_of
 from mesosctl.runtime.background import keep_running
-from mesosctl.runtime.container_info import in_docker
+from mesosctl.runtime.container_info import runs_in_docker
 from mesosctl.runtime.flags.kinds import parse_duration
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.audit import describe, log_now
@@ -46,11 +46,11 @@ if TYPE_CHECKING:
 LaunchCall = Call.LaunchNestedContainer | Call.LaunchContainer | Call.LaunchNestedContainerSession
 
 
-async def _launch(context: AgentContext, call: Call) -> Answer:
-    return 200 if await _start(context, call.launch_nested_container or call.launch_container) else 202
+async def _handle_launch(context: AgentContext, call: Call) -> Answer:
+    return 200 if await _start_container(context, call.launch_nested_container or call.launch_container) else 202
 
 
-async def _start(context: AgentContext, launch: LaunchCall | None, *, session: bool = False) -> bool:
+async def _start_container(context: AgentContext, launch: LaunchCall | None, *, session: bool = False) -> bool:
     """Check the caller's permissions and start a container. Return False if it already exists. Raises Refusal."""
     assert launch is not None
     action = "launch_nested_container_sessions" if session else "launch_nested_containers"
@@ -61,13 +61,13 @@ async def _start(context: AgentContext, launch: LaunchCall | None, *, session: b
         user = context.nested.user_in(launch.container_id)
         check_entry(context.agent, context.permit, launch.container_id, user)
         if command.user not in (None, user):
-            raise context.permit.refusal(f"run commands as a user other than the task's, '{user}'")
+            raise context.permit.make_refusal(f"run commands as a user other than the task's, '{user}'")
 
     try:
-        if session and (docker := _docker_around(context, launch.container_id)):
+        if session and (docker := _find_docker_sessions(context, launch.container_id)):
             return await docker.launch(launch.container_id, command, container)
         return await context.nested.launch(
-            launch.container_id, command, container, session=session, held=_own_limits(launch)
+            launch.container_id, command, container, session=session, held=_get_own_limits(launch)
         )
     except NotFoundError as error:
         raise Refusal(404, str(error)) from None
@@ -75,7 +75,7 @@ async def _start(context: AgentContext, launch: LaunchCall | None, *, session: b
         raise Refusal(400, f"Failed to launch container: {error}") from None
 
 
-def _docker_around(context: AgentContext, container_id: ContainerID) -> DockerSessions | None:
+def _find_docker_sessions(context: AgentContext, container_id: ContainerID) -> DockerSessions | None:
     """Return the agent's `DockerSessions` if a session with this id would run in a Docker container, else None.
 
     Raises LaunchError if it would, but the agent has no Docker containerizer.
@@ -84,7 +84,7 @@ def _docker_around(context: AgentContext, container_id: ContainerID) -> DockerSe
     if (
         container_id.parent is None
         or framework_and_executor is None
-        or not in_docker(framework_and_executor[1].info.container)
+        or not runs_in_docker(framework_and_executor[1].info.container)
     ):
         return None
     if context.docker_sessions is None:
@@ -92,28 +92,28 @@ def _docker_around(context: AgentContext, container_id: ContainerID) -> DockerSe
     return context.docker_sessions
 
 
-def _keeper(context: AgentContext, container_id: ContainerID) -> NestedContainers | DockerSessions:
+def _find_manager(context: AgentContext, container_id: ContainerID) -> NestedContainers | DockerSessions:
     """Return the object that manages a container: `DockerSessions` for its sessions, otherwise `NestedContainers`."""
     docker = context.docker_sessions
     return docker if docker and docker.has(container_id) else context.nested
 
 
-def _own_limits(launch: LaunchCall) -> Holding | None:
+def _get_own_limits(launch: LaunchCall) -> Holding | None:
     """Return the resource limits for a new container, or None if it shares its parent's. Raises ResourcesError."""
     linux = launch.container.linux_info if launch.container else None
     if not isinstance(launch, Call.LaunchContainer) or linux is None or linux.share_cgroups:
         return None
-    return holding_of(Resources.of(launch.resources), launch.limits)
+    return compute_nested_holding(Resources.from_messages(launch.resources), launch.limits)
 
 
-async def _wait(context: AgentContext, call: Call) -> Answer:
+async def _handle_wait(context: AgentContext, call: Call) -> Answer:
     """Wait until a container has exited, and respond with its exit status."""
     wait = call.wait_nested_container or call.wait_container
     assert wait is not None
-    _check(context, wait.container_id, "wait_nested_containers", "wait_standalone_containers")
+    _authorize(context, wait.container_id, "wait_nested_containers", "wait_standalone_containers")
 
     try:
-        status = await _keeper(context, wait.container_id).wait(wait.container_id)
+        status = await _find_manager(context, wait.container_id).wait(wait.container_id)
     except NotFoundError as error:
         raise Refusal(404, str(error)) from None
 
@@ -123,23 +123,23 @@ async def _wait(context: AgentContext, call: Call) -> Answer:
     return Response(type=Response.Type.WAIT_CONTAINER, wait_container=Response.WaitContainer(exit_status=status))
 
 
-def _kill(context: AgentContext, call: Call) -> Answer:
+def _handle_kill(context: AgentContext, call: Call) -> Answer:
     kill = call.kill_nested_container or call.kill_container
     assert kill is not None
-    _check(context, kill.container_id, "kill_nested_containers", "kill_standalone_containers")
+    _authorize(context, kill.container_id, "kill_nested_containers", "kill_standalone_containers")
     try:
-        _keeper(context, kill.container_id).kill(kill.container_id, kill.signal or signal.SIGKILL)
+        _find_manager(context, kill.container_id).kill(kill.container_id, kill.signal or signal.SIGKILL)
     except NotFoundError as error:
         raise Refusal(404, str(error)) from None
     return 200
 
 
-def _remove(context: AgentContext, call: Call) -> Answer:
+def _handle_remove(context: AgentContext, call: Call) -> Answer:
     remove = call.remove_nested_container or call.remove_container
     assert remove is not None
-    _check(context, remove.container_id, "remove_nested_containers", "remove_standalone_containers")
+    _authorize(context, remove.container_id, "remove_nested_containers", "remove_standalone_containers")
     try:
-        _keeper(context, remove.container_id).remove(remove.container_id)
+        _find_manager(context, remove.container_id).remove(remove.container_id)
     except NotFoundError as error:
         raise Refusal(404, str(error)) from None
     except RunningError as error:
@@ -147,7 +147,7 @@ def _remove(context: AgentContext, call: Call) -> Answer:
     return 200
 
 
-async def _session(context: AgentContext, call: Call, exchange: Exchange) -> web.StreamResponse:
+async def _handle_session(context: AgentContext, call: Call, exchange: Exchange) -> web.StreamResponse:
     """Start a session, stream its output to the client, and kill it when the client disconnects."""
     launch = call.launch_nested_container_session
     assert launch is not None
@@ -155,22 +155,22 @@ async def _session(context: AgentContext, call: Call, exchange: Exchange) -> web
     if running := context.agent.registry.find_container(root_of(launch.container_id).value):
         describe(exchange.request, target=f"{app_of(running[1]) or running[1].id} {name_of(launch.container_id)}")
 
-    if not await _start(context, launch, session=True):
+    if not await _start_container(context, launch, session=True):
         return empty_response(202)
     try:
         return await _send_output(context, launch.container_id, exchange)
     finally:
         with contextlib.suppress(NotFoundError):
-            _keeper(context, launch.container_id).kill(launch.container_id)
+            _find_manager(context, launch.container_id).kill(launch.container_id)
 
 
-async def _attach_output(context: AgentContext, call: Call, exchange: Exchange) -> web.StreamResponse:
+async def _handle_attach_output(context: AgentContext, call: Call, exchange: Exchange) -> web.StreamResponse:
     assert call.attach_container_output is not None
-    _check(context, call.attach_container_output.container_id, "attach_containers_output")
+    _authorize(context, call.attach_container_output.container_id, "attach_containers_output")
     return await _send_output(context, call.attach_container_output.container_id, exchange)
 
 
-async def _attach_input(context: AgentContext, call: Call, exchange: Exchange) -> web.StreamResponse:
+async def _handle_attach_input(context: AgentContext, call: Call, exchange: Exchange) -> web.StreamResponse:
     """Copy the client's stream to a container's input, until the stream ends or the container exits.
 
     The first call of the stream identifies the container. Only one client may be attached to the input at a time.
@@ -182,8 +182,8 @@ async def _attach_input(context: AgentContext, call: Call, exchange: Exchange) -
     if attach.type is not Call.AttachContainerInput.Type.CONTAINER_ID or attach.container_id is None:
         raise Refusal(400, "Expecting 'attach_container_input.container_id' to be present")
 
-    _check(context, attach.container_id, "attach_containers_input")
-    switchboard, ended = _attachable(context, attach.container_id)
+    _authorize(context, attach.container_id, "attach_containers_input")
+    switchboard, ended = _find_attachable(context, attach.container_id)
     if switchboard.input_taken:
         raise Refusal(409, "Multiple input connections are not allowed")
     switchboard.input_taken = True
@@ -205,7 +205,7 @@ async def _attach_input(context: AgentContext, call: Call, exchange: Exchange) -
     return empty_response(200)
 
 
-async def _read_input(switchboard: Audience, exchange: Exchange) -> None:
+async def _read_input(switchboard: AttachableIO, exchange: Exchange) -> None:
     """Pass each remaining message of the request to the container: input data, end of input, or a terminal size."""
     async for call in exchange.rest:
         attach = call.attach_container_input
@@ -222,7 +222,7 @@ async def _read_input(switchboard: Audience, exchange: Exchange) -> None:
             switchboard.resize(message.control.tty_info)
 
 
-def _check(context: AgentContext, container_id: ContainerID, action: str, standalone: str | None = None) -> None:
+def _authorize(context: AgentContext, container_id: ContainerID, action: str, standalone: str | None = None) -> None:
     """Raise Refusal (403) unless the caller may perform the ACL action `action` on a container.
 
     For a standalone container, the action `standalone` is checked instead, if it is given.
@@ -232,7 +232,9 @@ def _check(context: AgentContext, container_id: ContainerID, action: str, standa
         check_entry(context.agent, context.permit, container_id, context.nested.user_in(container_id))
 
 
-def _attachable(context: AgentContext, container_id: ContainerID) -> tuple[Audience, asyncio.Future[int | None]]:
+def _find_attachable(
+    context: AgentContext, container_id: ContainerID
+) -> tuple[AttachableIO, asyncio.Future[int | None]]:
     """Return the input and output of a container, and a future that resolves when it exits.
 
     Raises Refusal if the container does not exist or cannot be attached to.
@@ -252,7 +254,7 @@ def _attachable(context: AgentContext, container_id: ContainerID) -> tuple[Audie
 
 async def _send_output(context: AgentContext, container_id: ContainerID, exchange: Exchange) -> web.StreamResponse:
     """Stream a container's output as RecordIO records, with heartbeats, until it exits or the client disconnects."""
-    switchboard, _ = _attachable(context, container_id)
+    switchboard, _ = _find_attachable(context, container_id)
     log_now(exchange.request)
 
     media = exchange.media
@@ -266,7 +268,7 @@ async def _send_output(context: AgentContext, container_id: ContainerID, exchang
     with contextlib.suppress(ConnectionError):
         await response.prepare(exchange.request)
         interval = parse_duration(context.flags["http_heartbeat_interval"])
-        heartbeats = keep_running(lambda: _beat(response, message_media, interval))
+        heartbeats = keep_running(lambda: _send_heartbeats(response, message_media, interval))
         try:
             async with contextlib.aclosing(switchboard.output()) as records:
                 async for record in records:
@@ -277,7 +279,7 @@ async def _send_output(context: AgentContext, container_id: ContainerID, exchang
     return response
 
 
-async def _beat(response: web.StreamResponse, media: MediaType, interval: float) -> None:
+async def _send_heartbeats(response: web.StreamResponse, media: MediaType, interval: float) -> None:
     """Send heartbeats, `interval` seconds apart."""
     control = ProcessIO.Control(
         type=ProcessIO.Control.Type.HEARTBEAT,
@@ -291,17 +293,17 @@ async def _beat(response: web.StreamResponse, media: MediaType, interval: float)
 
 
 FUNCTIONS: Mapping[Call.Type, Function] = {
-    Call.Type.LAUNCH_NESTED_CONTAINER: _launch,
-    Call.Type.LAUNCH_CONTAINER: _launch,
-    Call.Type.WAIT_NESTED_CONTAINER: _wait,
-    Call.Type.WAIT_CONTAINER: _wait,
-    Call.Type.KILL_NESTED_CONTAINER: _kill,
-    Call.Type.KILL_CONTAINER: _kill,
-    Call.Type.REMOVE_NESTED_CONTAINER: _remove,
-    Call.Type.REMOVE_CONTAINER: _remove,
+    Call.Type.LAUNCH_NESTED_CONTAINER: _handle_launch,
+    Call.Type.LAUNCH_CONTAINER: _handle_launch,
+    Call.Type.WAIT_NESTED_CONTAINER: _handle_wait,
+    Call.Type.WAIT_CONTAINER: _handle_wait,
+    Call.Type.KILL_NESTED_CONTAINER: _handle_kill,
+    Call.Type.KILL_CONTAINER: _handle_kill,
+    Call.Type.REMOVE_NESTED_CONTAINER: _handle_remove,
+    Call.Type.REMOVE_CONTAINER: _handle_remove,
 }
 STREAMING: Mapping[Call.Type, Streaming] = {
-    Call.Type.LAUNCH_NESTED_CONTAINER_SESSION: _session,
-    Call.Type.ATTACH_CONTAINER_INPUT: _attach_input,
-    Call.Type.ATTACH_CONTAINER_OUTPUT: _attach_output,
+    Call.Type.LAUNCH_NESTED_CONTAINER_SESSION: _handle_session,
+    Call.Type.ATTACH_CONTAINER_INPUT: _handle_attach_input,
+    Call.Type.ATTACH_CONTAINER_OUTPUT: _handle_attach_output,
 }

@@ -11,12 +11,12 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.agent.authorized_view import check_container, sees_container
+from mesosctl.runtime.agent.authorized_view import check_container, may_view_container
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.operator.context import AgentContext, Function
 from mesosctl.runtime.agent.records import ExecutorRecord, ExecutorState, FrameworkRecord, TaskRecord
-from mesosctl.runtime.agent.statistics import running, statistics, usages_of_processes
-from mesosctl.runtime.http.long_messages import listed
+from mesosctl.runtime.agent.statistics import collect_statistics, list_running_executors, read_process_usage
+from mesosctl.runtime.http.long_messages import make_lazy_list
 from mesosctl.runtime.protocol.agent import Call, Response
 from mesosctl.runtime.protocol.basics import ContainerID
 from mesosctl.runtime.protocol.containers import ContainerStatus
@@ -24,27 +24,27 @@ from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.operator import CommonResponse
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 from mesosctl.runtime.protocol.tasks import Task
-from mesosctl.runtime.secret_values import redacted
-from mesosctl.runtime.views import task_message
+from mesosctl.runtime.secret_values import redact_secrets
+from mesosctl.runtime.views import make_task_message
 
 _Type = Response.Type
 _Container = Response.GetContainers.Container
 
 
 def get_frameworks(context: AgentContext, call: Call) -> Response:
-    return Response(type=_Type.GET_FRAMEWORKS, get_frameworks=_frameworks(context.visible))
+    return Response(type=_Type.GET_FRAMEWORKS, get_frameworks=_build_frameworks(context.visible))
 
 
 def get_executors(context: AgentContext, call: Call) -> Response:
-    return Response(type=_Type.GET_EXECUTORS, get_executors=_executors(context.visible))
+    return Response(type=_Type.GET_EXECUTORS, get_executors=_build_executors(context.visible))
 
 
 def get_tasks(context: AgentContext, call: Call) -> Response:
-    return Response(type=_Type.GET_TASKS, get_tasks=_tasks(context.visible))
+    return Response(type=_Type.GET_TASKS, get_tasks=_build_tasks(context.visible))
 
 
 def get_state(context: AgentContext, call: Call) -> Response:
-    return Response(type=_Type.GET_STATE, get_state=_state(context.visible))
+    return Response(type=_Type.GET_STATE, get_state=_build_state(context.visible))
 
 
 def get_agent(context: AgentContext, call: Call) -> Response:
@@ -65,24 +65,26 @@ def get_resource_providers(context: AgentContext, call: Call) -> Response:
 async def get_containers(context: AgentContext, call: Call) -> Response:
     """List the executors' containers with their resource usage, and on request the nested and standalone ones."""
     options = call.get_containers or Call.GetContainers()
-    visible_executors = list(_seen(context))
-    executor_containers = map(_of_executor, visible_executors, await statistics(visible_executors, context.usage))
-    listing = Response.GetContainers((*executor_containers, *await _others(context, options)))
+    visible_executors = list(_iter_visible_executors(context))
+    executor_containers = map(
+        _describe_executor_container, visible_executors, await collect_statistics(visible_executors, context.usage)
+    )
+    listing = Response.GetContainers((*executor_containers, *await _list_nested_containers(context, options)))
     return Response(type=_Type.GET_CONTAINERS, get_containers=listing)
 
 
-async def _others(context: AgentContext, options: Call.GetContainers) -> list[_Container]:
+async def _list_nested_containers(context: AgentContext, options: Call.GetContainers) -> list[_Container]:
     """Return the running nested and standalone containers that the call asks for and the caller may see."""
     containers = []
     for nested in context.nested.running():
         is_requested = options.show_nested if nested.id.parent else options.show_standalone
-        if is_requested and _sees(context, nested.id):
+        if is_requested and _may_view(context, nested.id):
             containers.append(nested)
     if not containers:
         return []
 
     now = context.clock.now()
-    usage_by_pid = await asyncio.to_thread(usages_of_processes, [nested.pid for nested in containers])
+    usage_by_pid = await asyncio.to_thread(read_process_usage, [nested.pid for nested in containers])
     return [
         _Container(
             container_id=nested.id,
@@ -93,7 +95,7 @@ async def _others(context: AgentContext, options: Call.GetContainers) -> list[_C
     ]
 
 
-def _sees(context: AgentContext, container_id: ContainerID) -> bool:
+def _may_view(context: AgentContext, container_id: ContainerID) -> bool:
     try:
         check_container(
             context.agent, context.permit, context.caller, container_id, "view_containers", "view_standalone_containers"
@@ -103,11 +105,15 @@ def _sees(context: AgentContext, container_id: ContainerID) -> bool:
     return True
 
 
-def _seen(context: AgentContext) -> Iterator[ExecutorRecord]:
-    return (executor for executor in running(context.agent) if sees_container(context.agent, context.permit, executor))
+def _iter_visible_executors(context: AgentContext) -> Iterator[ExecutorRecord]:
+    return (
+        executor
+        for executor in list_running_executors(context.agent)
+        if may_view_container(context.agent, context.permit, executor)
+    )
 
 
-def _of_executor(executor: ExecutorRecord, usage: ResourceStatistics) -> _Container:
+def _describe_executor_container(executor: ExecutorRecord, usage: ResourceStatistics) -> _Container:
     container_id = ContainerID(executor.container_id)
     return _Container(
         framework_id=executor.info.framework_id,
@@ -123,7 +129,7 @@ def prune_images(context: AgentContext, call: Call) -> int:
     raise Refusal(501, "This agent has no image store; prune Docker's images with Docker's own tools")
 
 
-def _frameworks(agent: Agent) -> Response.GetFrameworks:
+def _build_frameworks(agent: Agent) -> Response.GetFrameworks:
     def messages(records: Iterable[FrameworkRecord]) -> tuple[Response.GetFrameworks.Framework, ...]:
         return tuple(Response.GetFrameworks.Framework(record.info) for record in records)
 
@@ -133,53 +139,58 @@ def _frameworks(agent: Agent) -> Response.GetFrameworks:
     )
 
 
-def _executors(agent: Agent) -> Response.GetExecutors:
+def _build_executors(agent: Agent) -> Response.GetExecutors:
     def messages(records: Iterable[ExecutorRecord]) -> tuple[Response.GetExecutors.Executor, ...]:
-        return listed(lambda record: Response.GetExecutors.Executor(redacted(record.info)), records)
+        return make_lazy_list(lambda record: Response.GetExecutors.Executor(redact_secrets(record.info)), records)
 
-    return Response.GetExecutors(executors=messages(_living(agent)), completed_executors=messages(_ended(agent)))
-
-
-def _tasks(agent: Agent) -> Response.GetTasks:
-    """Return the agent's tasks, grouped by stage. Only live executors contribute queued and launched tasks."""
-    live_executors, all_executors = list(_living(agent)), [*_living(agent), *_ended(agent)]
-    return Response.GetTasks(
-        queued_tasks=_task_messages(live_executors, lambda executor: executor.queued.values()),
-        launched_tasks=_task_messages(live_executors, lambda executor: executor.launched.values()),
-        terminated_tasks=_task_messages(all_executors, lambda executor: executor.terminated.values()),
-        completed_tasks=_task_messages(all_executors, lambda executor: executor.completed),
+    return Response.GetExecutors(
+        executors=messages(_iter_live_executors(agent)), completed_executors=messages(_iter_terminated_executors(agent))
     )
 
 
-def _task_messages(
+def _build_tasks(agent: Agent) -> Response.GetTasks:
+    """Return the agent's tasks, grouped by stage. Only live executors contribute queued and launched tasks."""
+    live_executors, all_executors = (
+        list(_iter_live_executors(agent)),
+        [*_iter_live_executors(agent), *_iter_terminated_executors(agent)],
+    )
+    return Response.GetTasks(
+        queued_tasks=_list_task_messages(live_executors, lambda executor: executor.queued.values()),
+        launched_tasks=_list_task_messages(live_executors, lambda executor: executor.launched.values()),
+        terminated_tasks=_list_task_messages(all_executors, lambda executor: executor.terminated.values()),
+        completed_tasks=_list_task_messages(all_executors, lambda executor: executor.completed),
+    )
+
+
+def _list_task_messages(
     executors: Iterable[ExecutorRecord], tasks_of: Callable[[ExecutorRecord], Iterable[TaskRecord]]
 ) -> tuple[Task, ...]:
     """Return a message for each task that `tasks_of` selects from each executor."""
-    return listed(
-        lambda pair: _task(*pair), ((task, executor) for executor in executors for task in tasks_of(executor))
+    return make_lazy_list(
+        lambda pair: _build_task(*pair), ((task, executor) for executor in executors for task in tasks_of(executor))
     )
 
 
-def _state(agent: Agent) -> Response.GetState:
+def _build_state(agent: Agent) -> Response.GetState:
     return Response.GetState(
-        get_tasks=_tasks(agent), get_executors=_executors(agent), get_frameworks=_frameworks(agent)
+        get_tasks=_build_tasks(agent), get_executors=_build_executors(agent), get_frameworks=_build_frameworks(agent)
     )
 
 
-def _living(agent: Agent) -> Iterator[ExecutorRecord]:
+def _iter_live_executors(agent: Agent) -> Iterator[ExecutorRecord]:
     return (executor for _, executor in agent.registry.executors() if executor.state is not ExecutorState.TERMINATED)
 
 
-def _ended(agent: Agent) -> Iterator[ExecutorRecord]:
+def _iter_terminated_executors(agent: Agent) -> Iterator[ExecutorRecord]:
     """Yield the executors whose container is gone, including those of completed frameworks."""
     yield from (executor for _, executor in agent.registry.executors() if executor.state is ExecutorState.TERMINATED)
     for framework in (*agent.registry.frameworks.values(), *agent.registry.completed_frameworks.values()):
         yield from framework.completed
 
 
-def _task(task: TaskRecord, executor: ExecutorRecord) -> Task:
+def _build_task(task: TaskRecord, executor: ExecutorRecord) -> Task:
     assert executor.info.framework_id is not None
-    return task_message(
+    return make_task_message(
         task.info,
         framework_id=executor.info.framework_id,
         executor_id=None if executor.is_command else executor.info.executor_id,

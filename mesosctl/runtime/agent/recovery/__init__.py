@@ -13,12 +13,12 @@ from mesosctl.runtime.agent.recovery.checkpoint_reader import (
     RecoveredRun,
     RecoveredState,
     RecoveryError,
-    find,
-    forget,
-    restore,
+    forget_agent_id,
+    read_checkpoints,
+    restore_registry,
 )
 from mesosctl.runtime.agent.recovery.gate import RecoveryGate
-from mesosctl.runtime.agent.recovery.processes import kill_orphans, sandboxed
+from mesosctl.runtime.agent.recovery.processes import iter_sandboxed_processes, kill_orphans
 from mesosctl.runtime.agent.recovery.takeover import CLEANUP, SHUTDOWN, take_over
 
 __all__ = [
@@ -28,10 +28,10 @@ __all__ = [
     "RecoveredState",
     "RecoveryError",
     "RecoveryGate",
-    "find",
-    "forget",
+    "forget_agent_id",
+    "iter_sandboxed_processes",
     "kill_orphans",
-    "restore",
-    "sandboxed",
+    "read_checkpoints",
+    "restore_registry",
     "take_over",
 ]

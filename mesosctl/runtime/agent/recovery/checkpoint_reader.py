@@ -43,7 +43,7 @@ from mesosctl.runtime.agent.checkpoint import (
     RunInfo,
     Update,
 )
-from mesosctl.runtime.agent.journal import JournalError, replay
+from mesosctl.runtime.agent.journal import JournalError, replay_journal
 from mesosctl.runtime.agent.records import ExecutorAddress, ExecutorRecord, ExecutorState, FrameworkRecord, TaskRecord
 from mesosctl.runtime.agent.task_registry import TaskRegistry
 from mesosctl.runtime.agent_protocol import TERMINAL
@@ -113,7 +113,9 @@ class RecoveredState:
     """How many checkpoints could not be read."""
 
 
-def find(work_dir: str, *, strict: bool, boot_id: str | None = None, completed: int | None = None) -> RecoveredState:
+def read_checkpoints(
+    work_dir: str, *, strict: bool, boot_id: str | None = None, completed: int | None = None
+) -> RecoveredState:
     """Read the checkpoints in a work directory, and record this start of the agent and the host's boot id.
 
     With `strict`, an unreadable checkpoint raises RecoveryError; otherwise it is skipped with a warning. `completed`
@@ -126,7 +128,7 @@ def find(work_dir: str, *, strict: bool, boot_id: str | None = None, completed: 
 
     # The file that counts starts also holds the format version. It is read first, so that the data of a later release
     # are refused without being touched.
-    starts = reader.starts()
+    starts = reader.read_start_count()
 
     boot_id = boot_id or _BOOT_ID.read_text().strip()
     boot_id_file = meta / BOOT_ID
@@ -138,9 +140,9 @@ def find(work_dir: str, *, strict: bool, boot_id: str | None = None, completed: 
     # The checkpoint files lag behind the journal. Without a replay, the newest tasks would be unknown and get killed.
     if agent_folder.exists():
         try:
-            replay(agent_folder.resolve())
+            replay_journal(agent_folder.resolve())
         except JournalError as error:
-            reader.complain(str(error))
+            reader.report_unreadable(str(error))
 
     # The boot id is written last, so that the next start still detects the reboot if this one fails before.
     if rebooted or not boot_id_file.exists():
@@ -148,23 +150,23 @@ def find(work_dir: str, *, strict: bool, boot_id: str | None = None, completed: 
             log.info("This host was rebooted: its previous tasks are gone")
         write_durably(boot_id_file, boot_id.encode())
 
-    resources = reader.optional(meta / RESOURCES, tuple[Resource, ...]) or ()
+    resources = reader.read_optional(meta / RESOURCES, tuple[Resource, ...]) or ()
     if not agent_folder.exists():
         return RecoveredState(info=None, frameworks=[], resources=resources, rebooted=rebooted, starts=starts)
     agent_folder = agent_folder.resolve()
-    info = reader.optional(agent_folder / AGENT_INFO, AgentInfo)
-    frameworks = [] if info is None else list(reader.frameworks(agent_folder))
+    info = reader.read_optional(agent_folder / AGENT_INFO, AgentInfo)
+    frameworks = [] if info is None else list(reader.read_frameworks(agent_folder))
     return RecoveredState(
         info=info, frameworks=frameworks, resources=resources, rebooted=rebooted, starts=starts, errors=reader.errors
     )
 
 
-def forget(work_dir: str) -> None:
+def forget_agent_id(work_dir: str) -> None:
     """Make the next agent on this work directory register as a new one."""
     Path(work_dir, META, LATEST).unlink(missing_ok=True)
 
 
-def restore(registry: TaskRegistry, recovered: RecoveredState) -> list[tuple[FrameworkRecord, ExecutorRecord]]:
+def restore_registry(registry: TaskRegistry, recovered: RecoveredState) -> list[tuple[FrameworkRecord, ExecutorRecord]]:
     """Put the recovered frameworks, executors, tasks and unacknowledged updates into the task registry.
 
     Return each executor that had not completed, with its framework. This does not check whether their containers are
@@ -172,9 +174,9 @@ def restore(registry: TaskRegistry, recovered: RecoveredState) -> list[tuple[Fra
     """
     executors = []
     for framework in recovered.frameworks:
-        framework_record = registry.framework(framework.info)
+        framework_record = registry.add_or_update_framework(framework.info)
         for run in sorted(framework.runs, key=lambda run: run.changed):
-            executor = _executor_record(run)
+            executor = _make_executor_record(run)
             for task in run.tasks:
                 _add_task(executor, task)
                 if not run.completed:
@@ -183,14 +185,14 @@ def restore(registry: TaskRegistry, recovered: RecoveredState) -> list[tuple[Fra
             if run.completed:
                 framework_record.completed.append(executor)
             else:
-                registry.enter(framework_record, executor)
+                registry.restore_executor(framework_record, executor)
                 executors.append((framework_record, executor))
 
         registry.retire_framework_if_idle(framework_record)
     return executors
 
 
-def _executor_record(run: RecoveredRun) -> ExecutorRecord:
+def _make_executor_record(run: RecoveredRun) -> ExecutorRecord:
     return ExecutorRecord(
         info=run.executor,
         container_id=run.container_id,
@@ -234,7 +236,7 @@ class _CheckpointReader:
         self._completed = completed
         self.errors = 0
 
-    def complain(self, problem: str) -> None:
+    def report_unreadable(self, problem: str) -> None:
         """Raise RecoveryError for an unreadable checkpoint or, if not strict, log and count it.
 
         Skipping a checkpoint can lose running tasks, so the operator must explicitly allow it.
@@ -247,38 +249,38 @@ class _CheckpointReader:
         self.errors += 1
         log.warning("Skipping an unreadable checkpoint: %s", problem)
 
-    def starts(self) -> int:
+    def read_start_count(self) -> int:
         """Return how often an agent has started in this work directory. Raises UnknownFormatError."""
         path = self._meta / STARTS
         try:
             return read_counter(path.read_bytes(), str(path)) if path.exists() else 0
         except ValueError as error:
-            self.complain(f"{path}: {error}")
+            self.report_unreadable(f"{path}: {error}")
             return 0
 
-    def optional(self, path: Path, type_: type[T]) -> T | None:
+    def read_optional(self, path: Path, type_: type[T]) -> T | None:
         """Decode a file. Return None if it is missing, or if it is unreadable and may be skipped."""
         try:
             return _decode(path, type_) if path.exists() else None
         except _UnreadableError as error:
-            self.complain(str(error))
+            self.report_unreadable(str(error))
             return None
 
-    def frameworks(self, folder: Path) -> Iterator[RecoveredFramework]:
-        for framework_folder in _folders(folder / "frameworks"):
+    def read_frameworks(self, folder: Path) -> Iterator[RecoveredFramework]:
+        for framework_folder in _list_subfolders(folder / "frameworks"):
             try:
                 info = _decode(framework_folder / FRAMEWORK_INFO, FrameworkInfo)
             except _UnreadableError as error:
-                self.complain(str(error))
+                self.report_unreadable(str(error))
                 continue
-            yield RecoveredFramework(info, list(self._runs(framework_folder)))
+            yield RecoveredFramework(info, list(self._read_runs(framework_folder)))
 
-    def _runs(self, framework: Path) -> Iterator[RecoveredRun]:
+    def _read_runs(self, framework: Path) -> Iterator[RecoveredRun]:
         """Yield all of a framework's runs that have not completed, and then the newest of the completed ones."""
         live: list[Path] = []
         ended: list[tuple[float, Path]] = []
-        for executor in _folders(framework / "executors"):
-            for run in _folders(executor / "runs"):
+        for executor in _list_subfolders(framework / "executors"):
+            for run in _list_subfolders(executor / "runs"):
                 if os.path.exists(run / SENTINEL):
                     ended.append((os.stat(run).st_mtime, run))
                 else:
@@ -286,11 +288,11 @@ class _CheckpointReader:
 
         ended.sort(reverse=True)
         for run_folder in live:
-            yield from self._run(run_folder, completed=False)
+            yield from self._read_run(run_folder, completed=False)
         for _, run_folder in ended[: self._completed]:
-            yield from self._run(run_folder, completed=True)
+            yield from self._read_run(run_folder, completed=True)
 
-    def _run(self, folder: Path, *, completed: bool) -> Iterator[RecoveredRun]:
+    def _read_run(self, folder: Path, *, completed: bool) -> Iterator[RecoveredRun]:
         """Read one run. Yields nothing if it cannot be read."""
         try:
             address = folder / LIBPROCESS_PID
@@ -300,19 +302,19 @@ class _CheckpointReader:
                 run=_decode(folder / RUN_INFO, RunInfo),
                 forked=_decode(folder / FORKED_PID, Forked) if folder.joinpath(FORKED_PID).exists() else None,
                 completed=completed,
-                tasks=list(self._tasks(folder)),
+                tasks=list(self._read_tasks(folder)),
                 changed=folder.stat().st_mtime,
                 address=_decode(address, ExecutorAddress) if address.exists() else None,
             )
         except _UnreadableError as error:
-            self.complain(str(error))
+            self.report_unreadable(str(error))
 
-    def _tasks(self, folder: Path) -> Iterator[RecoveredTask]:
+    def _read_tasks(self, folder: Path) -> Iterator[RecoveredTask]:
         """Yield the tasks of the run in `folder`, each with its status updates and acknowledgements."""
-        for task_folder in _folders(folder / "tasks"):
+        for task_folder in _list_subfolders(folder / "tasks"):
             try:
                 task = RecoveredTask(_decode(task_folder / TASK_INFO, TaskInfo))
-                for line in _lines(task_folder / TASK_UPDATES):
+                for line in _read_updates(task_folder / TASK_UPDATES):
                     match line:
                         case Update():
                             task.statuses.append(line.status)
@@ -320,10 +322,10 @@ class _CheckpointReader:
                             task.acknowledged.add(line.uuid)
                 yield task
             except _UnreadableError as error:
-                self.complain(str(error))
+                self.report_unreadable(str(error))
 
 
-def _folders(path: Path) -> list[Path]:
+def _list_subfolders(path: Path) -> list[Path]:
     try:
         with os.scandir(path) as entries:
             return [
@@ -340,7 +342,7 @@ def _decode(path: Path, type_: type[T]) -> T:
         raise _UnreadableError(f"{path}: {error}") from None
 
 
-def _lines(path: Path) -> list[Update | Acknowledgement]:
+def _read_updates(path: Path) -> list[Update | Acknowledgement]:
     """Return the records in a `task.updates` file.
 
     An incomplete last line is cut off the file. It was never written durably, so nothing depends on it.

@@ -19,7 +19,7 @@ import msgspec
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.resources import Attribute, Value
 from mesosctl.runtime.resources import Resources
-from mesosctl.runtime.resources.amounts import Amount, Ranges, covers, scalar_text
+from mesosctl.runtime.resources.amounts import Amount, Ranges, covers, format_scalar
 from mesosctl.runtime.views import attributes_view
 
 ANY, EQUAL, ADDITIVE = "any", "equal", "additive"
@@ -27,21 +27,23 @@ POLICIES = (ANY, EQUAL, ADDITIVE)
 log = logging.getLogger(__name__)
 
 
-def keep_found(resources_flag: str | None, policy: str, previous: AgentInfo, current: AgentInfo) -> AgentInfo:
+def keep_detected_resources(
+    resources_flag: str | None, policy: str, previous: AgentInfo, current: AgentInfo
+) -> AgentInfo:
     """Return `current` with the auto-detected resources set back to their amounts in `previous`.
 
     A resource is auto-detected if `resources_flag`, the value of `--resources`, does not list it. Running tasks hold
     the previous amounts, even if the host has changed since. With the policy `additive`, a resource that has grown gets
     its new amount.
     """
-    before, now = Resources.of(previous.resources), Resources.of(current.resources)
+    before, now = Resources.from_messages(previous.resources), Resources.from_messages(current.resources)
     configured_names = Resources.parse(resources_flag or "").names()
     kept = now.filter(lambda kind: kind.name in configured_names)
 
     for name in now.names():
         if name in configured_names:
             continue
-        old, new = before.named(name), now.named(name)
+        old, new = before.select_by_name(name), now.select_by_name(name)
         may_use_new_amount = not old or old == new or (policy == ADDITIVE and new.contains(old))
         if may_use_new_amount:
             kept += new
@@ -57,56 +59,60 @@ def keep_found(resources_flag: str | None, policy: str, previous: AgentInfo, cur
         )
         kept += old
 
-    return msgspec.structs.replace(current, resources=kept.messages())
+    return msgspec.structs.replace(current, resources=kept.to_messages())
 
 
-def incompatible(policy: str, previous: AgentInfo, current: AgentInfo) -> str | None:
+def find_incompatibility(policy: str, previous: AgentInfo, current: AgentInfo) -> str | None:
     """Return why `policy` forbids the change from `previous` to `current`, or None if it is allowed.
 
     The agent ids are not compared.
     """
     if policy == ANY:
         return None
-    return _different(previous, current) if policy == EQUAL else _less(previous, current)
+    return _check_equal_policy(previous, current) if policy == EQUAL else _check_additive_policy(previous, current)
 
 
-def _different(previous: AgentInfo, current: AgentInfo) -> str | None:
+def _check_equal_policy(previous: AgentInfo, current: AgentInfo) -> str | None:
     """Return a message that lists all differences between two agent descriptions, or None if there are none."""
-    before, now = _comparable(previous), _comparable(current)
-    if before == now and _attributes(previous) == _attributes(current):
+    before, now = _get_compared_fields(previous), _get_compared_fields(current)
+    if before == now and _encode_attributes(previous) == _encode_attributes(current):
         return None
 
-    changes = [f"{name}: {_text(before[name])} -> {_text(now[name])}" for name in before if before[name] != now[name]]
-    if _attributes(previous) != _attributes(current):
-        names = (_json(attributes_view(info.attributes)) for info in (previous, current))
+    changes = [
+        f"{name}: {_format_value(before[name])} -> {_format_value(now[name])}"
+        for name in before
+        if before[name] != now[name]
+    ]
+    if _encode_attributes(previous) != _encode_attributes(current):
+        names = (_to_json(attributes_view(info.attributes)) for info in (previous, current))
         changes.append(f"attributes: {' -> '.join(names)}")
-    if _less(previous, current) is None:
+    if _check_additive_policy(previous, current) is None:
         changes.append(
             f"Start with --reconfiguration_policy={ADDITIVE} to keep the agent's id; that policy allows this change."
         )
     return "\n".join(("Incompatible agent info detected.", *changes))
 
 
-def _comparable(info: AgentInfo) -> dict[str, object]:
+def _get_compared_fields(info: AgentInfo) -> dict[str, object]:
     return {
         "hostname": info.hostname,
         "port": info.port,
         "domain": info.domain,
         "checkpoint": info.checkpoint,
-        "resources": Resources.of(info.resources),
+        "resources": Resources.from_messages(info.resources),
     }
 
 
-def _text(value: object) -> str:
-    return str(value) if isinstance(value, Resources) else _json(value)
+def _format_value(value: object) -> str:
+    return str(value) if isinstance(value, Resources) else _to_json(value)
 
 
-def _attributes(info: AgentInfo) -> list[bytes]:
+def _encode_attributes(info: AgentInfo) -> list[bytes]:
     """Return the attributes in a form that can be compared regardless of their order."""
     return sorted(msgspec.json.encode(attribute) for attribute in info.attributes)
 
 
-def _less(previous: AgentInfo, current: AgentInfo) -> str | None:
+def _check_additive_policy(previous: AgentInfo, current: AgentInfo) -> str | None:
     """Return a message about the first change that is not purely an addition, or None if there is none."""
     prefix = "Configuration change not permitted under `additive` policy: "
     if previous.hostname != current.hostname:
@@ -114,47 +120,48 @@ def _less(previous: AgentInfo, current: AgentInfo) -> str | None:
     if previous.port != current.port:
         return f"{prefix}Port changed from {previous.port} to {current.port}"
     if previous.domain and previous.domain != current.domain:
-        return f"{prefix}Domain changed from {_json(previous.domain)} to {_json(current.domain)}"
+        return f"{prefix}Domain changed from {_to_json(previous.domain)} to {_to_json(current.domain)}"
 
-    current_amounts = dict(Resources.of(current.resources).items())
-    for kind, amount in Resources.of(previous.resources).items():
+    current_amounts = dict(Resources.from_messages(current.resources).items())
+    for kind, amount in Resources.from_messages(previous.resources).items():
         if kind not in current_amounts:
             return f"{prefix}Resource not found: {kind.name}"
         if not covers(current_amounts[kind], amount):
-            return f"{prefix}{_decreased(kind.name, amount, current_amounts[kind])}"
+            return f"{prefix}{_describe_decrease(kind.name, amount, current_amounts[kind])}"
 
     attributes = {attribute.name: attribute for attribute in current.attributes}
     for attribute in previous.attributes:
-        if problem := _changed(attribute, attributes.get(attribute.name)):
+        if problem := _check_attribute(attribute, attributes.get(attribute.name)):
             return f"{prefix}{problem}"
     return None
 
 
-def _decreased(name: str, before: Amount, now: Amount) -> str:
+def _describe_decrease(name: str, before: Amount, now: Amount) -> str:
     if isinstance(before, int) and isinstance(now, int):
-        return f"Value of scalar resource '{name}' decreased from {scalar_text(before)} to {scalar_text(now)}"
+        return f"Value of scalar resource '{name}' decreased from {format_scalar(before)} to {format_scalar(now)}"
     kind = "range" if isinstance(before, Ranges) else "set"
     return f"Previous value of {kind} resource '{name}' ({before}) not included in current {now}"
 
 
-def _changed(before: Attribute, now: Attribute | None) -> str | None:
+def _check_attribute(before: Attribute, now: Attribute | None) -> str | None:
     """Return how an attribute was removed or changed, or None if it is unchanged or its ranges have only grown."""
     if now is None:
-        return f"Couldn't find attribute {_json(before)}"
+        return f"Couldn't find attribute {_to_json(before)}"
     if now.type is not before.type:
         return f"Type of attribute '{before.name}' changed from {before.type} to {now.type}"
     if before.type is Value.Type.RANGES and before.ranges and now.ranges:
-        if _ranges(now.ranges) >= _ranges(before.ranges):
+        if _to_ranges(now.ranges) >= _to_ranges(before.ranges):
             return None
-        return f"Previous value of ranges attribute '{before.name}' not included in current {_json(now)}"
+        return f"Previous value of ranges attribute '{before.name}' not included in current {_to_json(now)}"
     if before != now:
-        return f"Value of {before.type.lower()} attribute '{before.name}' changed from {_json(before)} to {_json(now)}"
+        change = f"changed from {_to_json(before)} to {_to_json(now)}"
+        return f"Value of {before.type.lower()} attribute '{before.name}' {change}"
     return None
 
 
-def _ranges(value: Value.Ranges) -> Ranges:
-    return Ranges.of((span.begin, span.end) for span in value.range)
+def _to_ranges(value: Value.Ranges) -> Ranges:
+    return Ranges.from_bounds((span.begin, span.end) for span in value.range)
 
 
-def _json(message: object) -> str:
+def _to_json(message: object) -> str:
     return msgspec.json.encode(message).decode()

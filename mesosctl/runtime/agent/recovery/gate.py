@@ -11,8 +11,8 @@ from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.http.routing import route_path
 from mesosctl.runtime.protocol.errors import Refusal
 
-_ALWAYS = ("/health", "/version", "/flags", "/metrics/", "/logging/", "/page/")
-_LATE = "/api/v1"
+_ALWAYS_OPEN_PATHS = ("/health", "/version", "/flags", "/metrics/", "/logging/", "/page/")
+_OPERATOR_API_PATH = "/api/v1"
 
 
 class RecoveryGate:
@@ -35,9 +35,9 @@ class RecoveryGate:
         @web.middleware
         async def gate(request: web.Request, handler: Handler) -> web.StreamResponse:
             path = route_path(request).removeprefix(self._prefix)
-            if path == _LATE:
+            if path == _OPERATOR_API_PATH:
                 await self._opened.wait()
-            if self._opened.is_set() or path.startswith(_ALWAYS):
+            if self._opened.is_set() or path.startswith(_ALWAYS_OPEN_PATHS):
                 return await handler(request)
 
             # Executors retry until the gate opens. Do not audit that as a change: the caller has not been

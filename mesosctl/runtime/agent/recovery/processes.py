@@ -17,12 +17,12 @@ from pathlib import Path
 from mesosctl.runtime.agent.checkpoint import Forked
 from mesosctl.runtime.agent.fork_server_client import MODULE, OLD_MODULE
 from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredState
-from mesosctl.runtime.process.processes import Process, processes, sandbox_of, start_time
+from mesosctl.runtime.process.processes import Process, read_processes, sandbox_of, start_time
 
 log = logging.getLogger(__name__)
 
 
-def find_pids(recovered: RecoveredState) -> None:
+def fill_in_missing_pids(recovered: RecoveredState) -> None:
     """Find and record the pids of executors that were started too shortly before the agent exited to be checkpointed.
 
     Such an executor is recognized as the session leader that runs in its sandbox.
@@ -31,7 +31,9 @@ def find_pids(recovered: RecoveredState) -> None:
     if not runs or recovered.rebooted:
         return
 
-    leaders = {directory: process.pid for process, directory in sandboxed() if process.pid == process.session}
+    leaders = {
+        directory: process.pid for process, directory in iter_sandboxed_processes() if process.pid == process.session
+    }
     for run in runs:
         if pid := leaders.get(run.run.directory):
             run.forked = Forked(pid, start_time(pid))
@@ -41,22 +43,22 @@ def kill_orphans(work_dir: str, adopted: Iterable[str]) -> None:
     """Kill all processes in the sandboxes of this work directory, except in the sandbox directories `adopted`."""
     prefix = f"{Path(work_dir, 'slaves')}/"
     kept = set(adopted)
-    for process, directory in sandboxed():
+    for process, directory in iter_sandboxed_processes():
         if directory.startswith(prefix) and directory not in kept and not process.is_zombie:
             log.warning("Killing leftover process %d in %s", process.pid, directory)
             with suppress(ProcessLookupError):
                 os.kill(process.pid, signal.SIGKILL)
 
 
-def sandboxed() -> Iterator[tuple[Process, str]]:
+def iter_sandboxed_processes() -> Iterator[tuple[Process, str]]:
     """Yield each process of the host that runs in a sandbox, with the sandbox's directory."""
-    for process in processes():
+    for process in read_processes():
         with suppress(OSError):
-            if directory := _directory(process.pid):
+            if directory := _find_sandbox(process.pid):
                 yield process, directory
 
 
-def _directory(pid: int) -> str | None:
+def _find_sandbox(pid: int) -> str | None:
     """Return the sandbox directory of a process, or None if it has none. Raises OSError."""
     folder = Path("/proc", str(pid))
     if directory := sandbox_of(pid):

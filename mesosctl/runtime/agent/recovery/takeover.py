@@ -23,18 +23,23 @@ from dataclasses import replace
 
 import msgspec
 
-from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredState, RecoveryError, find, forget
-from mesosctl.runtime.agent.recovery.compatibility import ANY, POLICIES, incompatible, keep_found
-from mesosctl.runtime.agent.recovery.processes import find_pids
+from mesosctl.runtime.agent.recovery.checkpoint_reader import (
+    RecoveredState,
+    RecoveryError,
+    forget_agent_id,
+    read_checkpoints,
+)
+from mesosctl.runtime.agent.recovery.compatibility import ANY, POLICIES, find_incompatibility, keep_detected_resources
+from mesosctl.runtime.agent.recovery.processes import fill_in_missing_pids
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.protocol.cluster import AgentInfo
-from mesosctl.runtime.resources import Resources, ResourcesError, unclaimed, with_checkpointed
+from mesosctl.runtime.resources import Resources, ResourcesError, apply_checkpointed, strip_claims
 
 log = logging.getLogger(__name__)
 
 RECONNECT, CLEANUP, SHUTDOWN = "reconnect", "cleanup", "shutdown"
 MAX_REREGISTRATION_SECONDS = 15.0
-_WAYS_OUT = (
+_ADVICE = (
     "Start without --reconfiguration_policy to keep the agent's id and its tasks. To end the tasks and become a new "
     f"agent instead, start once with --recover={CLEANUP}."
 )
@@ -56,7 +61,9 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
     if not 0 <= flags.executor_reregistration_timeout <= MAX_REREGISTRATION_SECONDS:
         raise ValueError("Expected --executor_reregistration_timeout to be not more than 15secs")
 
-    recovered = find(flags.work_dir, strict=flags.strict, completed=flags.max_completed_executors_per_framework)
+    recovered = read_checkpoints(
+        flags.work_dir, strict=flags.strict, completed=flags.max_completed_executors_per_framework
+    )
     if flags.recover != RECONNECT and recovered.info:
         # This start only shuts the tasks down, which no change of flags should prevent.
         info = recovered.info
@@ -65,24 +72,24 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
         _require_port(info, recovered)
     else:
         if recovered.info and not recovered.rebooted:
-            info = keep_found(flags.resources, flags.reconfiguration_policy, recovered.info, info)
+            info = keep_detected_resources(flags.resources, flags.reconfiguration_policy, recovered.info, info)
         _require_reserved(info, recovered)
     if recovered.info is None:
         return recovered
 
-    problem = incompatible(flags.reconfiguration_policy, recovered.info, info)
+    problem = find_incompatibility(flags.reconfiguration_policy, recovered.info, info)
     # The reboot has already ended all tasks. Refusing to start would protect nothing, and would keep the host out of
     # the cluster.
     if problem and recovered.rebooted:
         log.warning("Falling back to recover as a new agent due to error: %s", problem)
-        forget(flags.work_dir)
+        forget_agent_id(flags.work_dir)
         return replace(recovered, info=None, frameworks=[])
     if problem:
         # A new agent would kill the running tasks as orphans.
-        raise RecoveryError(f"{problem}\n{_WAYS_OUT}")
+        raise RecoveryError(f"{problem}\n{_ADVICE}")
 
     # An executor whose pid was not checkpointed yet would otherwise count as never started, and be killed.
-    find_pids(recovered)
+    fill_in_missing_pids(recovered)
     return replace(recovered, info=msgspec.structs.replace(info, id=recovered.info.id))
 
 
@@ -91,8 +98,8 @@ def _require_disks(info: AgentInfo, recovered: RecoveredState) -> None:
 
     That disk may be unmounted, and a database would then find its volume empty.
     """
-    disks = {kind.disk for kind, _ in Resources.of(info.resources).items()}
-    volumes = unclaimed(Resources.of(recovered.resources).persistent_volumes())
+    disks = {kind.disk for kind, _ in Resources.from_messages(info.resources).items()}
+    volumes = strip_claims(Resources.from_messages(recovered.resources).persistent_volumes())
     if lost := volumes.filter(lambda kind: kind.disk is not None and kind.disk not in disks):
         raise RecoveryError(
             f"Persistent volumes are on disks that this agent no longer has: {lost}\nAdd them to --resources."
@@ -113,7 +120,7 @@ def _require_port(info: AgentInfo, recovered: RecoveredState) -> None:
 def _require_reserved(info: AgentInfo, recovered: RecoveredState) -> None:
     """Raise RecoveryError if the agent's resources do not cover the checkpointed reservations and volumes."""
     try:
-        with_checkpointed(info.resources, recovered.resources)
+        apply_checkpointed(info.resources, recovered.resources)
     except ResourcesError as error:
         raise RecoveryError(
             f"Checkpointed resources are incompatible with those of this agent: {error}\n"

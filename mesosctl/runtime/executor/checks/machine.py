@@ -23,10 +23,10 @@ from mesosctl.runtime.executor.checks.targets import (
     Result,
     ResultHandler,
     Target,
-    check_target,
     describe_failure,
-    health_target,
     is_success,
+    make_check_target,
+    make_health_target,
 )
 from mesosctl.runtime.protocol.basics import Labels
 from mesosctl.runtime.protocol.tasks import CheckInfo, CheckStatusInfo, HealthCheck, TaskInfo
@@ -64,37 +64,39 @@ class TaskChecks:
 
     def __init__(self, task: TaskInfo, clock: Clock, prober: CheckProber, observer: Observer) -> None:
         """Schedule the first attempts. Raises ValueError if a check is not valid."""
-        self._rhythms: list[_Rhythm] = []
+        self._loops: list[_CheckLoop] = []
         if task.health_check:
-            health = _Health(task.health_check, task.labels, clock, observer)
+            health = _HealthTracker(task.health_check, task.labels, clock, observer)
             starts_early = label_value(task.labels, CHECK_STARTS_EARLY) is not None
-            timing = _pace(task.health_check)
-            self._rhythms.append(_Rhythm(timing, clock, prober, health.target, health.heard, starts_early=starts_early))
+            timing = _read_timing(task.health_check)
+            self._loops.append(
+                _CheckLoop(timing, clock, prober, health.target, health.on_result, starts_early=starts_early)
+            )
 
         if task.check:
             check = _Check(task.check, observer)
-            self._rhythms.append(_Rhythm(_pace(task.check), clock, prober, check.target, check.heard))
+            self._loops.append(_CheckLoop(_read_timing(task.check), clock, prober, check.target, check.on_result))
 
     def pause(self) -> None:
         """Stop checking until `resume` is called, and cancel the attempts in progress.
 
         This is also how the checks are stopped for good when the task has ended.
         """
-        for loop in self._rhythms:
+        for loop in self._loops:
             loop.pause()
 
     def resume(self) -> None:
         """Continue after `pause`, with an immediate attempt."""
-        for loop in self._rhythms:
+        for loop in self._loops:
             loop.resume()
 
 
-def empty_status(check: CheckInfo | None) -> CheckStatusInfo | None:
+def make_empty_check_status(check: CheckInfo | None) -> CheckStatusInfo | None:
     """Return the status of a check that has no result yet, or None if there is no check."""
-    return check_status(check, None) if check else None
+    return make_check_status(check, None) if check else None
 
 
-def check_status(check: CheckInfo, result: Result) -> CheckStatusInfo:
+def make_check_status(check: CheckInfo, result: Result) -> CheckStatusInfo:
     """Wrap a result in the Mesos message for the check's type."""
     status = CheckStatusInfo
     match check.type:
@@ -110,23 +112,23 @@ class _Check:
     """Passes the results of a check to the observer, whenever one differs from the previous one."""
 
     def __init__(self, info: CheckInfo, observer: Observer) -> None:
-        self.target = check_target(info)
+        self.target = make_check_target(info)
         self._info = info
         self._observer = observer
-        self._last = check_status(info, None)
+        self._last = make_check_status(info, None)
 
-    def heard(self, result: Result, problem: str = "") -> None:
-        status = check_status(self._info, result)
+    def on_result(self, result: Result, problem: str = "") -> None:
+        status = make_check_status(self._info, result)
         if status != self._last:
             self._last = status
             self._observer.check_changed(status)
 
 
-class _Health:
+class _HealthTracker:
     """Counts the failures of a health check, and tells the observer the results that must be reported."""
 
     def __init__(self, info: HealthCheck, labels: Labels | None, clock: Clock, observer: Observer) -> None:
-        self.target = health_target(info, label_value(labels, CHECK_HOST))
+        self.target = make_health_target(info, label_value(labels, CHECK_HOST))
         self._reports_early = label_value(labels, CHECK_REPORTS_EARLY) is not None
         self._early_cause = ""
         """The cause of the last failure that was reported during the grace period."""
@@ -139,7 +141,7 @@ class _Health:
         self._failures = 0
         """The number of consecutive failures."""
 
-    def heard(self, result: Result, problem: str = "") -> None:
+    def on_result(self, result: Result, problem: str = "") -> None:
         """Record the result of one attempt, and report it if necessary.
 
         A success is reported if it is the first, or if it follows a failure. A failure counts and is reported, unless
@@ -164,7 +166,7 @@ class _Health:
 
 
 @dataclass(frozen=True)
-class _Pace:
+class _Timing:
     """The initial delay of a check, the interval between its attempts and their timeout, in seconds."""
 
     delay: float
@@ -172,11 +174,11 @@ class _Pace:
     timeout: float
 
 
-def _pace(check: CheckInfo | HealthCheck) -> _Pace:
-    return _Pace(check.delay_seconds, check.interval_seconds, check.timeout_seconds)
+def _read_timing(check: CheckInfo | HealthCheck) -> _Timing:
+    return _Timing(check.delay_seconds, check.interval_seconds, check.timeout_seconds)
 
 
-class _Rhythm:
+class _CheckLoop:
     """Probes a target repeatedly, one attempt at a time, and passes the results to the callback `heard`.
 
     With `starts_early`, it also makes attempts during the initial delay, until one succeeds. Failures of these early
@@ -185,7 +187,7 @@ class _Rhythm:
 
     def __init__(
         self,
-        timing: _Pace,
+        timing: _Timing,
         clock: Clock,
         prober: CheckProber,
         target: Target,
@@ -193,11 +195,11 @@ class _Rhythm:
         *,
         starts_early: bool = False,
     ) -> None:
-        self._pace = timing
+        self._timing = timing
         self._clock = clock
         self._prober = prober
         self._target = target
-        self._heard = heard
+        self._on_result = heard
 
         self._give_up: GiveUp | None = None
         """The function that cancels the attempt in progress, if there is one."""
@@ -206,42 +208,42 @@ class _Rhythm:
         self._is_early_attempt = False
 
         first_delay = min(timing.delay, _EARLY_INTERVAL_SECONDS) if starts_early else timing.delay
-        self._timer: Timer = clock.after(first_delay, self._try)
+        self._timer: Timer = clock.after(first_delay, self._start_attempt)
         """The timer for the next attempt, or for the timeout of the attempt in progress."""
 
     def pause(self) -> None:
         self._paused = True
         self._timer.cancel()
-        self._stop_trying()
+        self._cancel_attempt()
 
     def resume(self) -> None:
         if self._paused:
             self._paused = False
-            self._timer = self._clock.after(0, self._try)
+            self._timer = self._clock.after(0, self._start_attempt)
 
-    def _try(self) -> None:
+    def _start_attempt(self) -> None:
         self._is_early_attempt = self._clock.monotonic() < self._early_until
-        if self._pace.timeout > 0:
-            self._timer = self._clock.after(self._pace.timeout, self._too_late)
-        self._give_up = self._prober.probe(self._target, self._done)
+        if self._timing.timeout > 0:
+            self._timer = self._clock.after(self._timing.timeout, self._on_timeout)
+        self._give_up = self._prober.probe(self._target, self._on_attempt_done)
 
-    def _too_late(self) -> None:
-        self._done(self._stop_trying(), f"No answer within {self._pace.timeout:g} s")
+    def _on_timeout(self) -> None:
+        self._on_attempt_done(self._cancel_attempt(), f"No answer within {self._timing.timeout:g} s")
 
-    def _done(self, result: Result | NotTried, problem: str = "") -> None:
+    def _on_attempt_done(self, result: Result | NotTried, problem: str = "") -> None:
         """Schedule the next attempt, and pass the result on unless it does not count."""
         self._give_up = None
         self._timer.cancel()
         if self._is_early_attempt and (isinstance(result, NotTried) or not is_success(self._target, result)):
-            self._timer = self._clock.after(_EARLY_INTERVAL_SECONDS, self._try)
+            self._timer = self._clock.after(_EARLY_INTERVAL_SECONDS, self._start_attempt)
             return
 
         self._early_until = -math.inf
-        self._timer = self._clock.after(self._pace.interval, self._try)
+        self._timer = self._clock.after(self._timing.interval, self._start_attempt)
         if not isinstance(result, NotTried):
-            self._heard(result, problem)
+            self._on_result(result, problem)
 
-    def _stop_trying(self) -> NotTried | None:
+    def _cancel_attempt(self) -> NotTried | None:
         """Cancel the attempt in progress, if any. Returns a `NotTried` if it had not reached the task yet."""
         give_up, self._give_up = self._give_up, None
         return give_up() if give_up else None

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from urllib.parse import urljoin, urlsplit
 
-from mesosctl.runtime.addresses import address_text
+from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.executor.checks.targets import (
     CommandTarget,
     GiveUp,
@@ -51,18 +51,18 @@ class LoopProber:
 
     def probe(self, target: Target, done: ResultHandler) -> GiveUp:
         """Start an attempt that calls `done` with its result, and return a function that cancels it."""
-        task = asyncio.get_running_loop().create_task(self._probe(target, done))
+        task = asyncio.get_running_loop().create_task(self._run_attempt(target, done))
         self._tries.add(task)
         task.add_done_callback(self._tries.discard)
         return lambda: _cancel(task)
 
-    async def _probe(self, target: Target, done: ResultHandler) -> None:
+    async def _run_attempt(self, target: Target, done: ResultHandler) -> None:
         """Make one attempt, and call `done` with the result.
 
         An error is the result False for a TCP check, and means "no result" for the other kinds.
         """
         try:
-            result = await self._result(target)
+            result = await self._try_target(target)
         except (OSError, ValueError, LookupError, EOFError) as error:
             problem = "Connection closed without an answer" if isinstance(error, EOFError) else str(error)
             if isinstance(target, TcpTarget):
@@ -73,19 +73,21 @@ class LoopProber:
         else:
             done(result)
 
-    async def _result(self, target: Target) -> Result | NotTried:
+    async def _try_target(self, target: Target) -> Result | NotTried:
         """Return the command's exit code, the HTTP status, or True if the TCP connection was accepted."""
         match target:
             case CommandTarget():
                 return await self._run_command(target.command)
             case HttpTarget():
-                return await http_status(_url(target, self._address(is_ipv6=target.is_ipv6)), target.host_name)
+                return await fetch_http_status(
+                    _make_url(target, self._choose_address(is_ipv6=target.is_ipv6)), target.host_name
+                )
             case TcpTarget():
-                _, writer = await _connect(self._address(is_ipv6=target.is_ipv6), target.port)
+                _, writer = await _connect(self._choose_address(is_ipv6=target.is_ipv6), target.port)
                 writer.close()
                 return True
 
-    def _address(self, *, is_ipv6: bool) -> str:
+    def _choose_address(self, *, is_ipv6: bool) -> str:
         return self._host or ("::1" if is_ipv6 else "127.0.0.1")
 
 
@@ -134,9 +136,9 @@ def _cancel(task: asyncio.Task[None]) -> None:
     task.cancel()
 
 
-def _url(target: HttpTarget, host: str) -> str:
+def _make_url(target: HttpTarget, host: str) -> str:
     path = target.path if target.path.startswith(("/", "?")) or not target.path else f"/{target.path}"
-    return f"{target.scheme}://{address_text(host, target.port)}{path}"
+    return f"{target.scheme}://{format_host_and_port(host, target.port)}{path}"
 
 
 async def _connect(
@@ -147,25 +149,25 @@ async def _connect(
     try:
         return await asyncio.open_connection(host, port, ssl=context, server_hostname=tls_name, limit=_MAX_HEAD_BYTES)
     except ConnectionRefusedError:
-        raise ConnectionRefusedError(f"Connection refused by {address_text(host, port)}") from None
+        raise ConnectionRefusedError(f"Connection refused by {format_host_and_port(host, port)}") from None
 
 
-async def http_status(url: str, host_name: str | None = None) -> int:
+async def fetch_http_status(url: str, host_name: str | None = None) -> int:
     """Send a GET request, and return the HTTP status of the final response.
 
     Like the `curl -L -k` that Apache Mesos runs, this follows redirects and does not verify certificates. `host_name`
     replaces the URL's host in the Host header. Raises OSError, EOFError or ValueError if there is no valid response.
     """
     for _ in range(MAX_REDIRECTIONS + 1):
-        status, location = await _get(url, host_name)
-        next_url = _redirected(url, location, host_name) if location and status in _REDIRECTS else None
+        status, location = await _request_status(url, host_name)
+        next_url = _resolve_redirect(url, location, host_name) if location and status in _REDIRECTS else None
         if next_url is None:
             return status
         url = next_url
     raise ValueError(f"More than {MAX_REDIRECTIONS} redirects")
 
 
-def _redirected(url: str, location: str, host_name: str | None) -> str | None:
+def _resolve_redirect(url: str, location: str, host_name: str | None) -> str | None:
     """Return the URL to request after a redirect, or None if the redirect itself counts as the task's response."""
     requested, target = urlsplit(url), urlsplit(urljoin(url, location))
     if target.netloc not in (requested.netloc, host_name):
@@ -178,7 +180,7 @@ def _redirected(url: str, location: str, host_name: str | None) -> str | None:
     return target._replace(netloc=requested.netloc).geturl()
 
 
-async def _get(url: str, host_name: str | None) -> tuple[int, str | None]:
+async def _request_status(url: str, host_name: str | None) -> tuple[int, str | None]:
     """Send one GET request, and return the response's status and its Location header, if any. The body is not read."""
     parts = urlsplit(url)
     if parts.scheme not in ("http", "https") or parts.hostname is None:

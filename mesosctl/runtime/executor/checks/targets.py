@@ -66,7 +66,7 @@ GiveUp = Callable[[], NotTried | None]
 """A function that cancels an attempt. It returns a `NotTried` if the attempt had not reached the task yet."""
 
 
-def check_target(check: CheckInfo) -> Target:
+def make_check_target(check: CheckInfo) -> Target:
     """Return the target of a check. Raises ValueError if the check lacks the settings that its type needs."""
     match check.type:
         case CheckInfo.Type.COMMAND if check.command:
@@ -79,7 +79,7 @@ def check_target(check: CheckInfo) -> Target:
             raise ValueError("The check has no valid type")
 
 
-def health_target(check: HealthCheck, host_name: str | None = None) -> Target:
+def make_health_target(check: HealthCheck, host_name: str | None = None) -> Target:
     """Return the target of a health check. Raises ValueError if it lacks the settings that its type needs."""
     ipv6 = NetworkInfo.Protocol.IPv6
     match check.type:

@@ -37,11 +37,11 @@ class ChallengeServer:
         self._own_answer = own_answer
 
     @contextlib.asynccontextmanager
-    async def listening(self) -> AsyncIterator[None]:
+    async def listen(self) -> AsyncIterator[None]:
         """Serve challenges at the socket in HAProxy's chroot while the `async with` block runs."""
         settings = self._settings()
         socket = Path(settings.run_dir, "empty", CHALLENGE_SOCKET)
-        runner = web.ServerRunner(web.Server(self._handle, access_log=None), shutdown_timeout=1)
+        runner = web.ServerRunner(web.Server(self._handle_challenge, access_log=None), shutdown_timeout=1)
         await runner.setup()
         try:
             await web.UnixSite(runner, socket).start()
@@ -51,12 +51,12 @@ class ChallengeServer:
         finally:
             await runner.cleanup()
 
-    async def _handle(self, request: web.BaseRequest) -> web.Response:
+    async def _handle_challenge(self, request: web.BaseRequest) -> web.Response:
         """Respond with the answer that this host or one of its peers has for a challenge, or with 404."""
         acme, name = self._settings().acme, request.host.partition(":")[0].lower()
         token, answer = request.path.removeprefix(CHALLENGE_PATH), b""
         if acme and acme.allows(name) and re.fullmatch(CHALLENGE_TOKEN, token):
-            answer = _checked(self._own_answer(name, token), token)
+            answer = _keep_if_valid(self._own_answer(name, token), token)
             if not answer and _FROM_PEER not in request.query:
                 answer = await _ask_peers(acme.peers, name, token)
 
@@ -65,7 +65,7 @@ class ChallengeServer:
         return web.Response(body=answer, content_type="text/plain")
 
 
-def _checked(answer: bytes, token: str) -> bytes:
+def _keep_if_valid(answer: bytes, token: str) -> bytes:
     """Return `answer` if it is a key authorization for `token`, and empty bytes otherwise.
 
     This makes sure that no other data can leave the host through a challenge.
@@ -83,7 +83,7 @@ async def _ask_peers(peers: tuple[str, ...], name: str, token: str) -> bytes:
         with contextlib.suppress(aiohttp.ClientError, OSError):
             async with session.get(f"{peer}{CHALLENGE_PATH}{token}?{_FROM_PEER}", allow_redirects=False) as response:
                 if response.status == 200 and 0 < (response.content_length or 0) < 512:
-                    return _checked(await response.read(), token)
+                    return _keep_if_valid(await response.read(), token)
         return b""
 
     async with aiohttp.ClientSession(headers={"Host": name}, timeout=_TIMEOUT, auto_decompress=False) as session:

@@ -25,7 +25,7 @@ from mesosctl.runtime.ingress import pem
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
 
 RUN_SECONDS = 180
-_MOST_RUNS = 8
+_MAX_RUNS = 8
 _LONGEST_REASON = 400
 _VALIDATION_ERRORS = ("connection", "dns", "incorrectResponse", "tls", "unauthorized")
 _LINK = re.compile(r"https://\S{1,2000}")
@@ -50,11 +50,11 @@ class OrderError(Exception):
     """
 
     def __init__(self, kind: str, reason: str, retry_after: int = 0) -> None:
-        super().__init__(_shortened(" ".join(reason.split())))
+        super().__init__(_shorten_reason(" ".join(reason.split())))
         self.kind, self.retry_after = kind, retry_after
 
 
-def _shortened(reason: str) -> str:
+def _shorten_reason(reason: str) -> str:
     """Cut a message to about `_LONGEST_REASON` characters, but keep the first link that would be cut.
 
     Let's Encrypt resumes orders for a paused name only after somebody has followed the link in its message.
@@ -79,28 +79,28 @@ class Dehydrated:
 
         The ACME account is registered first, if it does not exist yet. Raises OrderError or OSError.
         """
-        signing_request, key = pem.signing_request(name)
+        signing_request, key = pem.create_signing_request(name)
         user = pwd.getpwnam(settings.user)
 
-        with _order_folder() as folder:
+        with _create_order_folder() as folder:
             # Without the lock, two concurrent orders would each create the account.
             async with self._registering:
                 files = {
-                    "config": _configuration(acme, folder),
+                    "config": _render_configuration(acme, folder),
                     "request.pem": signing_request,
                     "ca.pem": acme.authorities,
                 }
-                files["account.pem"] = await _account_key(settings.acme_dir, acme)
+                files["account.pem"] = await _load_account_key(settings.acme_dir, acme)
                 for file_name, content in files.items():
                     (folder / file_name).write_text(content)
                 for path in (*folder.iterdir(), folder):
                     os.chown(path, user.pw_uid, user.pw_gid)
                 # Registering also succeeds if the account exists already.
-                await _run(folder, user, acme, "--register", "--accept-terms")
+                await _run_dehydrated(folder, user, acme, "--register", "--accept-terms")
 
             self._folders[name] = folder
             try:
-                output = await _run(folder, user, acme, "--signcsr", "request.pem")
+                output = await _run_dehydrated(folder, user, acme, "--signcsr", "request.pem")
             finally:
                 del self._folders[name]
 
@@ -121,7 +121,7 @@ class Dehydrated:
 
 
 @contextlib.contextmanager
-def _order_folder() -> Iterator[Path]:
+def _create_order_folder() -> Iterator[Path]:
     """Create a private temporary folder that can be handed to HAProxy's user.
 
     Its parent stays root's, so that the user cannot replace the folder with a link.
@@ -133,16 +133,16 @@ def _order_folder() -> Iterator[Path]:
         yield folder
 
 
-async def _account_key(folder: Path, acme: AcmeSettings) -> str:
+async def _load_account_key(folder: Path, acme: AcmeSettings) -> str:
     """Return the key of the ACME account, creating it if necessary. Each server and email address has its own."""
     digest = hashlib.sha256(f"{acme.directory} {acme.email}".encode()).hexdigest()
     file = folder / f"account-{digest[:16]}.key"
     if not file.exists():
-        write_atomically(file, (await asyncio.to_thread(pem.account_key)).encode())
+        write_atomically(file, (await asyncio.to_thread(pem.generate_account_key)).encode())
     return file.read_text()
 
 
-def _configuration(acme: AcmeSettings, folder: Path) -> str:
+def _render_configuration(acme: AcmeSettings, folder: Path) -> str:
     """Return dehydrated's configuration file, which is a bash script that it sources."""
     options = "--proto =https --show-error --connect-timeout 20 --max-time 60"
     if acme.authorities:
@@ -157,7 +157,7 @@ def _configuration(acme: AcmeSettings, folder: Path) -> str:
     return "".join(f"{name}={shlex.quote(value)}\n" for name, value in values.items()) + _QUIET_OPENSSL
 
 
-async def _run(folder: Path, user: pwd.struct_passwd, acme: AcmeSettings, *arguments: str) -> str:
+async def _run_dehydrated(folder: Path, user: pwd.struct_passwd, acme: AcmeSettings, *arguments: str) -> str:
     """Run dehydrated as `user` with these arguments, and return its standard output.
 
     A run that fails because of a rejected nonce is repeated (see `may_repeat`). One that takes too long is killed.
@@ -193,7 +193,7 @@ async def _run(folder: Path, user: pwd.struct_passwd, acme: AcmeSettings, *argum
             return output
         failed_runs.append(messages)
         if not may_repeat(failed_runs):
-            raise failure(messages)
+            raise parse_failure(messages)
 
 
 def may_repeat(failed_runs: Sequence[str]) -> bool:
@@ -203,10 +203,10 @@ def may_repeat(failed_runs: Sequence[str]) -> bool:
     far as requesting the certificate may have counted against the rate limit, so only one such run is repeated.
     """
     late_failures = sum("Requesting certificate..." in messages for messages in failed_runs)
-    return "acme:error:badNonce" in failed_runs[-1] and len(failed_runs) < _MOST_RUNS and late_failures < 2
+    return "acme:error:badNonce" in failed_runs[-1] and len(failed_runs) < _MAX_RUNS and late_failures < 2
 
 
-def failure(messages: str) -> OrderError:
+def parse_failure(messages: str) -> OrderError:
     """Return an OrderError with the kind and the reason of failure that dehydrated's error output shows.
 
     If the ACME server refused something, the output quotes its problem document, either as JSON or with one value per

@@ -99,10 +99,10 @@ class CertificateRenewal:
         certificate yet are missing from the result.
         """
         chains = (Path(path).read_text() for path in (acme.own_certificates if acme else ()))
-        covered = {name for chain in chains for name in pem.names(chain)}
+        covered = {name for chain in chains for name in pem.read_host_names(chain)}
         allowed = {name for name in hosts if acme and acme.allows(name)}
         self._names = sorted(name for name in allowed if not covered & {name, f"*.{name.partition('.')[2]}"})
-        return {name: chain for name in self._names if (chain := self._record(name).chain)}
+        return {name: chain for name in self._names if (chain := self._get_record(name).chain)}
 
     def start_orders(self, settings: IngressSettings) -> None:
         """Start the orders that are due, a few at a time, and delete the records that are no longer needed.
@@ -118,11 +118,11 @@ class CertificateRenewal:
             return
 
         self._orders = {name: task for name, task in self._orders.items() if not task.done()}
-        now, digest = self._clock(), _digest(acme)
+        now, digest = self._clock(), _digest_settings(acme)
         due = [name for name in self._names if name not in self._orders and self._is_due(name, acme, digest, now)]
-        due.sort(key=lambda name: (self._record(name).attempts, not self._record(name).chain))
+        due.sort(key=lambda name: (self._get_record(name).attempts, not self._get_record(name).chain))
         for name in due[: _PARALLEL_ORDERS - len(self._orders)]:
-            self._orders[name] = start_one_off(self._obtain(name, settings, acme))
+            self._orders[name] = start_one_off(self._obtain_certificate(name, settings, acme))
 
         for name in self._records.keys() - self._names - self._orders.keys():
             # A record is kept for a while, so that an app that comes back gets its certificate again, or continues its
@@ -142,9 +142,9 @@ class CertificateRenewal:
             task.cancel()
         await asyncio.gather(*self._orders.values(), return_exceptions=True)
 
-    def report(self) -> list[dict[str, object]]:
+    def make_status(self) -> list[dict[str, object]]:
         """Return the state of each name's certificate, for `status.json`."""
-        records = {name: self._record(name) for name in self._names}
+        records = {name: self._get_record(name) for name in self._names}
         return [
             {
                 "name": name,
@@ -156,17 +156,17 @@ class CertificateRenewal:
             for name, record in records.items()
         ]
 
-    def failures(self) -> dict[str, str]:
+    def list_failures(self) -> dict[str, str]:
         """Return the reason of each failed order by host name, shortened for the report to Marathon."""
-        records = {name: self._record(name) for name in self._names}
+        records = {name: self._get_record(name) for name in self._names}
         return {name: record.reason[:_LONGEST_REPORTED] for name, record in records.items() if record.failure}
 
-    def _record(self, name: str) -> CertificateRecord:
+    def _get_record(self, name: str) -> CertificateRecord:
         return self._records.get(name) or CertificateRecord()
 
     def _is_due(self, name: str, acme: AcmeSettings, digest: str, now: float) -> bool:
         """Check whether a certificate should be ordered now. `digest` identifies the current ACME settings."""
-        record = self._record(name)
+        record = self._get_record(name)
         if record.directory == acme.directory and now < record.renew_at:
             # The certificate is good, so the failed attempts were made at another server, which the settings no longer
             # name.
@@ -177,19 +177,19 @@ class CertificateRenewal:
         is_waiting = 0 < record.retry_at - now <= _LONGEST_WAIT
         return not is_waiting or record.attempted_with != digest
 
-    async def _obtain(self, name: str, settings: IngressSettings, acme: AcmeSettings) -> None:
+    async def _obtain_certificate(self, name: str, settings: IngressSettings, acme: AcmeSettings) -> None:
         """Order a certificate for a host name, and store either the certificate or the failure in its record."""
-        record, digest = self._record(name), _digest(acme)
+        record, digest = self._get_record(name), _digest_settings(acme)
         attempts = record.attempts + 1 if record.attempted_with == digest else 1
         record = _replace(record, attempts=attempts, attempted_with=digest, retry_at=self._clock() + backoff(attempts))
 
         try:
             # Record the attempt first, so that neither a crash nor a full disk makes the order repeat at once.
-            self._store(name, record)
+            self._store_record(name, record)
             log.info("ordering a certificate for %s from %s", name, acme.directory)
             chain = await self._order(name, settings, acme)
 
-            begin, end = pem.validity(chain)
+            begin, end = pem.read_validity(chain)
             renew_at = end - (end - begin) / 3
             if renew_at > self._clock():
                 record = CertificateRecord(chain, acme.directory, end, renew_at)
@@ -198,22 +198,22 @@ class CertificateRenewal:
                 record = _replace(record, chain=chain, directory=acme.directory, until=end, renew_at=renew_at)
                 raise OrderError("host", "by this host's clock, the new certificate is already due for renewal", DAY)
         except OrderError as error:
-            record = self._failed(name, record, error)
+            record = self._record_failure(name, record, error)
         except (OSError, ValueError) as error:
-            record = self._failed(name, record, OrderError("host", str(error)))
+            record = self._record_failure(name, record, OrderError("host", str(error)))
         except Exception as error:
             # Nobody awaits this task, so log the error here. Wait for a day, because a bug will not go away by itself,
             # and each attempt may use up a certificate.
             log.exception("the order for %s has ended unexpectedly", name)
-            record = self._failed(name, record, OrderError("host", f"unexpected error: {error!r}", DAY))
+            record = self._record_failure(name, record, OrderError("host", f"unexpected error: {error!r}", DAY))
 
         try:
-            self._store(name, record)
+            self._store_record(name, record)
         except OSError as error:
             log.error("cannot store the record of %s: %s", name, error)
         self._changed.set()
 
-    def _failed(self, name: str, record: CertificateRecord, error: OrderError) -> CertificateRecord:
+    def _record_failure(self, name: str, record: CertificateRecord, error: OrderError) -> CertificateRecord:
         """Log a failed order, and return the record with that failure and the time of the next attempt."""
         wait_seconds = min(max(backoff(record.attempts), error.retry_after), _LONGEST_WAIT)
         log.warning("the order for %s failed, next attempt in %d min: %r", name, wait_seconds // MINUTE, str(error))
@@ -221,11 +221,11 @@ class CertificateRenewal:
         record = _replace(record, attempted_with=self._records[name].attempted_with)
         return _replace(record, retry_at=self._clock() + wait_seconds, failure=error.kind, reason=str(error))
 
-    def _store(self, name: str, record: CertificateRecord) -> None:
+    def _store_record(self, name: str, record: CertificateRecord) -> None:
         self._records[name] = record
         self._folder.mkdir(exist_ok=True)
         write_atomically(self._folder / f"{name}.json", msgspec.json.encode(record))
 
 
-def _digest(acme: AcmeSettings) -> str:
+def _digest_settings(acme: AcmeSettings) -> str:
     return hashlib.sha256(msgspec.json.encode(acme)).hexdigest()[:16]

@@ -28,19 +28,19 @@ from msgspec.structs import replace
 
 from mesosctl.runtime.clock import TURN_SECONDS
 from mesosctl.runtime.http.audit import log_now
-from mesosctl.runtime.marathon.api.context import Context, caller, flag
+from mesosctl.runtime.marathon.api.context import Context, get_caller_name, read_query_flag
 from mesosctl.runtime.marathon.api.errors import TOO_MANY_DEPLOYMENTS
-from mesosctl.runtime.marathon.api.never_root import with_never_root
+from mesosctl.runtime.marathon.api.never_root import apply_never_root_marks
 from mesosctl.runtime.marathon.api.rights import (
-    foreign_secrets,
-    limited_login,
+    find_foreign_secrets,
+    get_non_admin_login,
     require_override,
     require_own,
     require_own_changes,
     require_own_vips,
     require_unprivileged,
 )
-from mesosctl.runtime.marathon.core.deployments import LockedError, TooManyDeploymentsError, reverted
+from mesosctl.runtime.marathon.core.deployments import LockedError, TooManyDeploymentsError, revert_deployment
 from mesosctl.runtime.marathon.core.marathon import PlannedUpdate
 from mesosctl.runtime.marathon.core.structs import Deployment, Instance
 from mesosctl.shared.marathon_model import (
@@ -100,15 +100,17 @@ class TreeAdmission:
     def __init__(self, context: Context, request: web.Request, *, force: bool | None = None) -> None:
         self._context = context
         self._request = request
-        self._force = flag(request, "force") if force is None else force
+        self._force = read_query_flag(request, "force") if force is None else force
 
     async def deploy(self, *edits: Edit) -> Deployed:
         """Apply the edits, start their deployment, and return once it is stored. Raise the first refusal, if any."""
-        async with self._turn():
-            draft, planned, checks = await self._prepared(edits)
+        async with self._lock_changes():
+            draft, planned, checks = await self._prepare_change(edits)
             for check in checks:
                 check()
-            deployment = self._context.marathon.commit_update(planned, force=self._force, by=caller(self._request))
+            deployment = self._context.marathon.commit_update(
+                planned, force=self._force, by=get_caller_name(self._request)
+            )
 
         log_now(self._request)  # the change is made even if the client does not wait for the answer
         await self._context.writer.flush()
@@ -119,12 +121,12 @@ class TreeAdmission:
 
         Raise the first refusal, if any. A running deployment that locks the same apps is not a reason to refuse.
         """
-        async with self._turn():
-            _, planned, checks = await self._prepared(edits)
+        async with self._lock_changes():
+            _, planned, checks = await self._prepare_change(edits)
             for check in checks:
                 check()
             # With `force`, this only raises if too many deployments are running.
-            self._context.marathon.overridden_by(planned.deployment, force=True)
+            self._context.marathon.find_overridden(planned.deployment, force=True)
             return planned.deployment
 
     async def rehearse(self, root: Group, edits: Sequence[Edit], review: ChangeReview) -> Rehearsed:
@@ -132,11 +134,11 @@ class TreeAdmission:
         permitted_edits = [edit for edit in edits if self._passes(partial(self._require_own, [edit]), review, edit.id)]
         only_id = edits[0].id if len(edits) == 1 else ""
 
-        async with self._turn():
+        async with self._lock_changes():
             new_root, deployment = await asyncio.to_thread(
-                self._prepared_in_part, root, permitted_edits, review, only_id
+                self._prepare_dry_run, root, permitted_edits, review, only_id
             )
-            checks = await asyncio.to_thread(self._checks_of_state, root, new_root, permitted_edits)
+            checks = await asyncio.to_thread(self._build_state_checks, root, new_root, permitted_edits)
 
         for check in checks:
             self._passes(check, review, only_id)
@@ -156,11 +158,11 @@ class TreeAdmission:
         for running in (progress.deployment for progress in marathon.deployments if progress.deployment.id == id):
             require_own(self._request, running.affected)
             if not self._force:
-                reverted_root = reverted(marathon.root, running, marathon.volume_sizes)
-                for check in self._checks_of_rights(marathon.root, reverted_root):
+                reverted_root = revert_deployment(marathon.root, running, marathon.volume_sizes)
+                for check in self._build_rights_checks(marathon.root, reverted_root):
                     check()
 
-        return marathon.cancel(id, force=self._force, by=caller(self._request))
+        return marathon.cancel(id, force=self._force, by=get_caller_name(self._request))
 
     def kill(self, instances: Collection[Instance], *, scale: bool = False, wipe: bool = False) -> Deployment | None:
         """Kill instances, if the caller may change their apps.
@@ -174,7 +176,7 @@ class TreeAdmission:
             require_override(self._request, marathon, app_ids)
 
         ids = [instance.id for instance in instances]
-        return marathon.kill(ids, scale=scale, wipe=wipe, force=self._force, by=caller(self._request))
+        return marathon.kill(ids, scale=scale, wipe=wipe, force=self._force, by=get_caller_name(self._request))
 
     # The steps that the methods above share.
 
@@ -185,7 +187,7 @@ class TreeAdmission:
         """
         require_own(self._request, [edit.id for edit in edits if edit.id])
 
-    async def _prepared(self, edits: Sequence[Edit]) -> _Prepared:
+    async def _prepare_change(self, edits: Sequence[Edit]) -> _Prepared:
         """Validate and plan the edits on top of the current tree, in another thread.
 
         A cancellation or a kill can change the tree while the thread works. The thread's result or error is then out of
@@ -195,7 +197,7 @@ class TreeAdmission:
         root = self._context.marathon.root
 
         try:
-            prepared = await _in_thread(partial(self._prepared_from, root, edits))
+            prepared = await _prepare_in_thread(partial(self._prepare_change_from, root, edits))
         except Exception:
             if self._context.marathon.root is root:
                 raise
@@ -203,20 +205,20 @@ class TreeAdmission:
             if self._context.marathon.root is root:
                 return prepared
 
-        return self._prepared_from(self._context.marathon.root, edits)
+        return self._prepare_change_from(self._context.marathon.root, edits)
 
-    def _prepared_from(self, root: Group, edits: Sequence[Edit]) -> _Prepared:
+    def _prepare_change_from(self, root: Group, edits: Sequence[Edit]) -> _Prepared:
         """Apply the edits to the tree `root`, check the caller's rights, and plan the deployment."""
-        draft = self._draft(root)
+        draft = self._create_draft(root)
         for edit in edits:
             draft.apply(edit)
 
-        new = self._completed(root, draft.tree)
-        for check in self._checks_of_rights(root, new):
+        new = self._complete_tree(root, draft.tree)
+        for check in self._build_rights_checks(root, new):
             check()
-        return _Prepared(draft, self._planned(root, new, edits), self._checks_of_state(root, new, edits))
+        return _Prepared(draft, self._plan_update(root, new, edits), self._build_state_checks(root, new, edits))
 
-    def _prepared_in_part(
+    def _prepare_dry_run(
         self, root: Group, edits: Sequence[Edit], review: ChangeReview, id: str
     ) -> tuple[Group, Deployment | None]:
         """Apply the valid edits to the tree `root` and plan the deployment, recording refusals in `review`.
@@ -224,53 +226,53 @@ class TreeAdmission:
         Return the new tree and its deployment, which is None if an error prevented planning. `id` is the app, pod or
         group that the refusals are attributed to, or empty.
         """
-        draft, new = self._draft(root), root
+        draft, new = self._create_draft(root), root
         review.apply(draft, edits)
 
         try:
-            new = self._completed(root, draft.tree)
-            for check in self._checks_of_rights(root, new):
+            new = self._complete_tree(root, draft.tree)
+            for check in self._build_rights_checks(root, new):
                 self._passes(check, review, id)
-            return new, self._planned(root, new, edits).deployment
+            return new, self._plan_update(root, new, edits).deployment
         except ModelError as error:
             review.refuse(error, id)
             return new, None
 
-    def _planned(self, old: Group, new: Group, edits: Sequence[Edit]) -> PlannedUpdate:
+    def _plan_update(self, old: Group, new: Group, edits: Sequence[Edit]) -> PlannedUpdate:
         """Plan the deployment from the old tree to the new one. Raise ValidationError if the change exceeds a limit."""
-        planned = self._context.marathon.plan_update(old, new, restart=_restarts(edits))
-        _refuse(change_excess(old, planned.deployment.target, self._context.setup.limits))
+        planned = self._context.marathon.plan_update(old, new, restart=_find_restart_ids(edits))
+        _raise_if_violated(change_excess(old, planned.deployment.target, self._context.setup.limits))
         return planned
 
-    def _draft(self, root: Group) -> TreeDraft:
+    def _create_draft(self, root: Group) -> TreeDraft:
         return TreeDraft(root, self._context.setup, self._context.archive, self._context.flags.max_apps)
 
-    def _completed(self, old: Group, drafted: Group) -> Group:
+    def _complete_tree(self, old: Group, drafted: Group) -> Group:
         """Check a drafted tree, and return it with service ports and with the marks of apps that must not run as root.
 
         Everything that differs from the old tree must belong to the caller. The limits are checked early, because they
         bound the work of all later checks.
         """
         require_own_changes(self._request, old, drafted)
-        _refuse(tree_excess(old, drafted, self._context.setup.limits))
+        _raise_if_violated(tree_excess(old, drafted, self._context.setup.limits))
 
-        drafted = with_never_root(old, drafted, limited_login(self._request), self._context.task_users)
+        drafted = apply_never_root_marks(old, drafted, get_non_admin_login(self._request), self._context.task_users)
         flags = self._context.flags
         return assign_service_ports(old, drafted, flags.local_port_min, flags.local_port_max)
 
-    def _checks_of_state(self, old: Group, new: Group, edits: Sequence[Edit]) -> list[_Check]:
+    def _build_state_checks(self, old: Group, new: Group, edits: Sequence[Edit]) -> list[_Check]:
         """Return the checks that the needed secrets exist, and that the caller may override running deployments.
 
         They depend on more of Marathon's state than the tree, so nothing may happen between them and the change.
         """
-        changed, restart_ids = touched(old, new), _restarts(edits)
+        changed, restart_ids = touched(old, new), _find_restart_ids(edits)
         specs_to_launch = [find_spec(new, id) for id in restart_ids]
-        login = limited_login(self._request)
+        login = get_non_admin_login(self._request)
 
         for before, after in changed.values():
             needs_secrets = after and after.secrets and (before is None or not same_config(before, after))
             # Only a caller who may use a secret may learn whether it exists.
-            if after and needs_secrets and not (login and foreign_secrets(login, secret_sources(after))):
+            if after and needs_secrets and not (login and find_foreign_secrets(login, secret_sources(after))):
                 specs_to_launch.append(after)
 
         checks: list[_Check] = []
@@ -278,14 +280,14 @@ class TreeAdmission:
             checks.append(partial(require_override, self._request, self._context.marathon, [*changed, *restart_ids]))
         return [*checks, partial(self._require_secrets, specs_to_launch)]
 
-    def _checks_of_rights(self, old: Group, new: Group) -> list[_Check]:
+    def _build_rights_checks(self, old: Group, new: Group) -> list[_Check]:
         """Return the checks that the caller may use the privileges, VIPs and names in the changed definitions.
 
         A definition whose configuration stays the same is not checked for privileges. So other users may scale, restart
         and remove an admin's privileged app, as long as it runs what the admin defined.
         """
         checks: list[_Check] = []
-        if limited_login(self._request):
+        if get_non_admin_login(self._request):
             for before, after in touched(old, new).values():
                 if after is not None and (before is None or not same_config(before, after)):
                     checks.append(partial(require_unprivileged, self._request, before, after, self._context.task_users))
@@ -298,7 +300,7 @@ class TreeAdmission:
         In a cluster without an ingress, or without DNS names, the matching check is skipped for admins: another system
         with other rules may serve the names there.
         """
-        login, marathon = limited_login(self._request), self._context.marathon
+        login, marathon = get_non_admin_login(self._request), self._context.marathon
         is_own = login.covers if login else lambda _: True
 
         conflicts = []
@@ -306,7 +308,7 @@ class TreeAdmission:
             conflicts += ingress_conflicts(old, new, is_own=is_own, has_ingress=marathon.has_ingress)
         if login or marathon.has_names:
             conflicts += dns_conflicts(old, new, is_own=is_own)
-        _refuse(conflicts)
+        _raise_if_violated(conflicts)
 
     def _require_secrets(self, specs: Sequence[RunSpec | None]) -> None:
         """Raise ValidationError if any of these apps or pods refers to a secret that is not available.
@@ -316,7 +318,7 @@ class TreeAdmission:
         missing: list[Violation] = []
         for spec in filter(None, specs):
             missing += (replace(problem, id=spec.id) for problem in self._context.marathon.secrets.violations(spec))
-        _refuse(missing)
+        _raise_if_violated(missing)
 
     def _is_unlocked(self, deployment: Deployment, review: ChangeReview, id: str) -> bool:
         """Return whether the deployment could start now, given those that are running.
@@ -324,7 +326,7 @@ class TreeAdmission:
         Record in `review` either the deployments that it would override, or the reason why it cannot start.
         """
         try:
-            review.overridden += self._context.marathon.overridden_by(deployment, force=self._force)
+            review.overridden += self._context.marathon.find_overridden(deployment, force=self._force)
         except LockedError as error:
             running = tuple(error.deployments)
             message = f"an earlier deployment is still in progress: {', '.join(running)}"
@@ -347,7 +349,7 @@ class TreeAdmission:
         return True
 
     @asynccontextmanager
-    async def _turn(self) -> AsyncIterator[None]:
+    async def _lock_changes(self) -> AsyncIterator[None]:
         """Hold the lock that lets only one change be computed at a time, and count this change as pending."""
         self._context.updates += 1
         try:
@@ -357,7 +359,7 @@ class TreeAdmission:
             self._context.updates -= 1
 
 
-async def _in_thread(prepare: Callable[[], _Prepared]) -> _Prepared:
+async def _prepare_in_thread(prepare: Callable[[], _Prepared]) -> _Prepared:
     """Call `prepare` in another thread, and return its result.
 
     The event loop is deliberately blocked for up to `TURN_SECONDS`, which is enough for most changes. A running loop
@@ -368,10 +370,10 @@ async def _in_thread(prepare: Callable[[], _Prepared]) -> _Prepared:
     return future.result() if future.done() else await asyncio.wrap_future(future)
 
 
-def _restarts(edits: Sequence[Edit]) -> set[str]:
+def _find_restart_ids(edits: Sequence[Edit]) -> set[str]:
     return {edit.id for edit in edits if edit.kind == "restart"}
 
 
-def _refuse(violations: list[Violation]) -> None:
+def _raise_if_violated(violations: list[Violation]) -> None:
     if violations:
         raise ValidationError(*violations)

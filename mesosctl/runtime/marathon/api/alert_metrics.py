@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from mesosctl.runtime.http.prometheus import Exposition
 from mesosctl.runtime.marathon.core.job_structs import JobState, Run
-from mesosctl.runtime.marathon.core.symptoms import describe_unserved, unserved
+from mesosctl.runtime.marathon.core.symptoms import describe_unserved, find_unserved_url
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis, WaitsFor
 from mesosctl.shared.marathon_model.answers.release import CRASHES
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
@@ -25,7 +25,7 @@ STALLED_SECONDS = 900
 """A deployment without a ready instance after this long is reported as stuck, whatever it waits for."""
 _LONGEST_REASON = 200
 
-_ABOUT = {
+_HELP_TEXTS = {
     "instances.missing": "Instances that an app or a pod lacks outside a deployment",
     "crash.looping": "An app or a pod with an instance that keeps crashing",
     "deploying": "An app or a pod that is being deployed",
@@ -46,7 +46,7 @@ class AlertCondition(NamedTuple):
     value: int = 1
 
 
-def of_app(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
+def find_app_conditions(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
     """Yield the alert conditions of an app or a pod: a crash loop, a running or stuck deployment, missing instances.
 
     Missing instances are not reported during a deployment.
@@ -74,29 +74,29 @@ def of_app(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
         yield AlertCondition("instances.missing", reason, counts.desired - available)
 
 
-def of_urls(urls: Sequence[AppUrl]) -> Iterator[AlertCondition]:
+def find_url_conditions(urls: Sequence[AppUrl]) -> Iterator[AlertCondition]:
     """Yield a condition if a required URL of an app is not served, or if it cannot be confirmed as served.
 
     An app without ready instances is not reported as `not.served`, because other alerts cover it.
     """
-    if url := unserved(urls):
+    if url := find_unserved_url(urls):
         yield AlertCondition("not.served", describe_unserved(url))
     elif any(url.required and url.state != UrlState.SERVED and url.reason != UrlReason.NO_INGRESS for url in urls):
         yield AlertCondition("serving.unconfirmed")
 
 
-def of_orders(failures: Iterable[str]) -> Iterator[AlertCondition]:
+def find_certificate_order_conditions(failures: Iterable[str]) -> Iterator[AlertCondition]:
     """Yield one condition if any ACME certificate order has failed, with the first message and the count."""
     if messages := list(failures):
         yield AlertCondition("order.failing", messages[0], len(messages))
 
 
-def of_job(job: JobSpec, state: JobState, now: float) -> Iterator[AlertCondition]:
+def find_job_conditions(job: JobSpec, state: JobState, now: float) -> Iterator[AlertCondition]:
     """Yield the alert conditions of a job: a failing run, or a scheduled run that was missed."""
     if job.labels.get(ONE_OFF) == "true" and not job.schedules:
         return  # The user who started a one-off job is watching it, and needs no alert.
 
-    if run := _failing_run(state, now):
+    if run := _find_failing_run(state, now):
         yield AlertCondition("job.failing", run.message if run.exit_code is None else f"exit status {run.exit_code}")
 
     if job.schedule and state.missed:
@@ -107,7 +107,7 @@ def of_job(job: JobSpec, state: JobState, now: float) -> Iterator[AlertCondition
             yield AlertCondition("job.missing", last_missed.reason)
 
 
-def _failing_run(state: JobState, now: float) -> Run | None:
+def _find_failing_run(state: JobState, now: float) -> Run | None:
     """Return the run that makes a job count as failing, or None.
 
     That is the last finished run if it failed, or any run that failed within `SHOWN_SECONDS`. With the restart policy
@@ -123,8 +123,10 @@ def _failing_run(state: JobState, now: float) -> Run | None:
     return None
 
 
-def add(exposition: Exposition, conditions: Iterator[AlertCondition], **labels: str) -> None:
+def add_conditions(exposition: Exposition, conditions: Iterator[AlertCondition], **labels: str) -> None:
     """Add a gauge sample with these labels for each condition. A reason is shortened and put on one line."""
     for metric, reason, value in conditions:
         reason_label = {"reason": " ".join(reason[:_LONGEST_REASON].split())} if reason else {}
-        exposition.add(f"service.mesosphere.marathon.{metric}", value, "gauge", _ABOUT[metric], labels | reason_label)
+        exposition.add(
+            f"service.mesosphere.marathon.{metric}", value, "gauge", _HELP_TEXTS[metric], labels | reason_label
+        )

@@ -17,19 +17,19 @@ from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.app_tasks import AppTasks
 from mesosctl.runtime.marathon.api.context import (
     Context,
-    announce,
-    answer,
-    answer_in_pieces,
-    beside,
-    definition,
-    deployed,
-    flag,
-    long_answer,
+    add_deployment_headers,
+    make_deployment_response,
+    make_json_response,
+    make_response_in_pieces,
+    make_shared_response,
+    read_definition,
+    read_query_flag,
+    run_in_thread_if_large,
 )
-from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app, unknown_group
-from mesosctl.runtime.marathon.api.paths import routes_below
-from mesosctl.runtime.marathon.api.selectors import selector
-from mesosctl.runtime.marathon.api.views import COUNTS, DEPLOYMENTS, LAST_FAILURE, TASKS, app_view, embeds
+from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error, make_unknown_group_error
+from mesosctl.runtime.marathon.api.paths import make_routes_below
+from mesosctl.runtime.marathon.api.selectors import parse_selector
+from mesosctl.runtime.marathon.api.views import COUNTS, DEPLOYMENTS, LAST_FAILURE, TASKS, parse_embeds, render_app
 from mesosctl.runtime.marathon.core.structs import Deployment
 from mesosctl.runtime.url_credentials import without_url_credentials
 from mesosctl.shared.marathon_model import (
@@ -61,7 +61,7 @@ class Apps:
         }
         app_handlers = {"GET": self.show, "PUT": self.replace, "PATCH": self.patch, "DELETE": self.delete}
 
-        return routes_below(
+        return make_routes_below(
             PATH,
             [
                 ("/", collection_handlers),
@@ -79,7 +79,7 @@ class Apps:
 
     async def list(self, request: web.Request) -> web.Response:
         """Respond with all apps, or with those that match the filters `?cmd=`, `?id=` and `?label=`."""
-        embed = embeds(request.query.getall("embed", [])) | {COUNTS, DEPLOYMENTS}
+        embed = parse_embeds(request.query.getall("embed", [])) | {COUNTS, DEPLOYMENTS}
 
         def view() -> object:
             selected = [app for _, app in sorted(self._context.marathon.apps.items())]
@@ -90,70 +90,74 @@ class Apps:
             if id := request.query.get("id"):
                 selected = [app for app in selected if id.lower() in app.id]
             if label := request.query.get("label"):
-                matches_labels = selector(label)
+                matches_labels = parse_selector(label)
                 selected = [app for app in selected if matches_labels(app.labels)]
-            return {"apps": self._views(selected, embed)}
+            return {"apps": self._render_apps(selected, embed)}
 
-        return await long_answer(self._context, request, view)
+        return await make_shared_response(self._context, request, view)
 
     async def show(self, request: web.Request, id: str) -> web.Response:
         """Respond with one app and its tasks, or for `/group/*` with all apps of the group."""
-        embed = embeds(request.query.getall("embed", []))
+        embed = parse_embeds(request.query.getall("embed", []))
         if id.endswith(f"/{_ALL}"):
             embed |= {COUNTS, DEPLOYMENTS}
 
             def view() -> object:
                 group = find_group(self._context.marathon.root, id[:-2] or "/")
                 if group is None:
-                    raise unknown_group(id[:-2])
-                return {_ALL: self._views([app for _, app in sorted(apps(group).items())], embed)}
+                    raise make_unknown_group_error(id[:-2])
+                return {_ALL: self._render_apps([app for _, app in sorted(apps(group).items())], embed)}
 
-            return await long_answer(self._context, request, view)
+            return await make_shared_response(self._context, request, view)
 
         embed |= {COUNTS, DEPLOYMENTS, TASKS, LAST_FAILURE}
-        return await answer_in_pieces(request, {"app": app_view(self._context, self._app(id), embed)})
+        return await make_response_in_pieces(request, {"app": render_app(self._context, self._get_app(id), embed)})
 
     async def versions(self, request: web.Request, id: str) -> web.Response:
         """Respond with the list of the app's stored versions."""
-        self._app(id)  # raises a 404 error for an unknown app
-        return answer(request, {"versions": self._context.archive.app_versions(id)})
+        self._get_app(id)  # raises a 404 error for an unknown app
+        return make_json_response(request, {"versions": self._context.archive.app_versions(id)})
 
     async def version(self, request: web.Request, id: str, version: str) -> web.Response:
         """Respond with the app's definition as it was in one version."""
-        return answer(request, app_json(self._at(id, version)))
+        return make_json_response(request, app_json(self._get_app_version(id, version)))
 
     # Changing.
 
     async def create(self, request: web.Request) -> web.Response:
         """Create an app, and respond with it. The headers give its location and the id of its deployment."""
-        raw = _object(await definition(request, "app"))
+        raw = _require_object(await read_definition(request, "app"))
         id = id_of(raw)
         deployment = await self._deploy(request, Edit("app", id, raw, Presence.NEW))
 
         app = find_app(deployment.target, id)
         assert app is not None
-        view = app_view(self._context, app, {COUNTS, TASKS})
+        view = render_app(self._context, app, {COUNTS, TASKS})
         view["deployments"] = [{"id": deployment.id}]
-        return announce(await answer_in_pieces(request, view, 201), deployment, f"{PATH}{id}")
+        return add_deployment_headers(await make_response_in_pieces(request, view, 201), deployment, f"{PATH}{id}")
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
-        return await self._change_one(request, id, Presence.ANY, is_partial=flag(request, "partialUpdate", True))
+        return await self._change_one(
+            request, id, Presence.ANY, is_partial=read_query_flag(request, "partialUpdate", True)
+        )
 
     async def patch(self, request: web.Request, id: str) -> web.Response:
         return await self._change_one(request, id, Presence.EXISTING, is_partial=True)
 
     async def replace_many(self, request: web.Request) -> web.Response:
-        return await self._change_many(request, Presence.ANY, is_partial=flag(request, "partialUpdate", True))
+        return await self._change_many(
+            request, Presence.ANY, is_partial=read_query_flag(request, "partialUpdate", True)
+        )
 
     async def patch_many(self, request: web.Request) -> web.Response:
         return await self._change_many(request, Presence.EXISTING, is_partial=True)
 
     async def restart(self, request: web.Request, id: str) -> web.Response:
-        return deployed(request, await self._deploy(request, Edit("restart", id)))
+        return make_deployment_response(request, await self._deploy(request, Edit("restart", id)))
 
     async def delete(self, request: web.Request, id: str) -> web.Response:
-        self._app(id)  # raises a 404 error for an unknown app
-        return deployed(request, await self._deploy(request, Edit("removal", id)))
+        self._get_app(id)  # raises a 404 error for an unknown app
+        return make_deployment_response(request, await self._deploy(request, Edit("removal", id)))
 
     async def _change_one(self, request: web.Request, id: str, presence: Presence, *, is_partial: bool) -> web.Response:
         """Create or update the app with this id from the request's body. The status is 201 if the app is new.
@@ -161,50 +165,56 @@ class Apps:
         `presence` says whether the app must already exist. With `is_partial`, the app keeps the fields that the body
         leaves out.
         """
-        raw = _object(await definition(request, "app")) | {"id": id}
+        raw = _require_object(await read_definition(request, "app")) | {"id": id}
         is_new = id not in self._context.marathon.apps
         deployment = await self._deploy(request, Edit("app", id_of(raw), raw, presence, is_partial))
-        return deployed(request, deployment, 201, f"{PATH}{id}") if is_new else deployed(request, deployment)
+        return (
+            make_deployment_response(request, deployment, 201, f"{PATH}{id}")
+            if is_new
+            else make_deployment_response(request, deployment)
+        )
 
     async def _change_many(self, request: web.Request, presence: Presence, *, is_partial: bool) -> web.Response:
         """Create or update all apps in the request's body, a JSON array, in a single deployment."""
-        raws = await definition(request, "app")
+        raws = await read_definition(request, "app")
         if not isinstance(raws, list):
             raise InvalidJson(Violation("/", "error.expected.jsarray"))
 
-        raws = [_object(raw, f"/({index})") for index, raw in enumerate(raws)]
+        raws = [_require_object(raw, f"/({index})") for index, raw in enumerate(raws)]
         for index, raw in enumerate(raws):
             if not id_of(raw):
                 raise InvalidJson(Violation(f"/({index})/id", "error.path.missing"))
 
         edits = [Edit("app", id_of(raw), raw, presence, is_partial) for raw in raws]
-        return deployed(request, await self._deploy(request, *edits))
+        return make_deployment_response(request, await self._deploy(request, *edits))
 
     async def _deploy(self, request: web.Request, *edits: Edit) -> Deployment:
         """Deploy the edits, publish an `api_post_event` for each app that was written, and return the deployment."""
         deployment, written = await TreeAdmission(self._context, request).deploy(*edits)
         sender = {"clientIp": request.remote or "", "uri": request.path}
-        for posted in await beside(request, lambda: [app_json(app) for app in written if isinstance(app, App)]):
-            self._context.bus.say("api_post_event", **sender, appDefinition=posted)
+        for posted in await run_in_thread_if_large(
+            request, lambda: [app_json(app) for app in written if isinstance(app, App)]
+        ):
+            self._context.bus.publish_now("api_post_event", **sender, appDefinition=posted)
         return deployment
 
-    def _views(self, selected: Iterable[App], embed: Collection[str]) -> Later[App]:
-        return Later(lambda app: app_view(self._context, app, embed), selected)
+    def _render_apps(self, selected: Iterable[App], embed: Collection[str]) -> Later[App]:
+        return Later(lambda app: render_app(self._context, app, embed), selected)
 
-    def _app(self, id: str) -> App:
+    def _get_app(self, id: str) -> App:
         app = self._context.marathon.apps.get(id)
         if app is None:
-            raise unknown_app(id)
+            raise make_unknown_app_error(id)
         return app
 
-    def _at(self, id: str, version: object) -> App:
+    def _get_app_version(self, id: str, version: object) -> App:
         app = self._context.archive.app_at(id, version) if isinstance(version, str) else None
         if app is None:
             raise ApiError(404, f"App '{id}' does not exist in version '{version}'")
         return app
 
 
-def _object(raw: Any, path: str = "/") -> dict[str, Any]:
+def _require_object(raw: Any, path: str = "/") -> dict[str, Any]:
     """Return `raw` if it is a JSON object. Otherwise raise InvalidJson for the place `path` in the body."""
     if not isinstance(raw, dict):
         raise InvalidJson(Violation(path, "error.expected.jsobject"))

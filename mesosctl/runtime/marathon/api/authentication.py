@@ -20,16 +20,16 @@ from mesosctl.runtime.http.logins import Logins, login_of
 
 CLIENT = "X-Marathon-Client"
 """The header with the client's signed address. `X-Forwarded-For` cannot be trusted, since any client can write it."""
-_VOUCHER = web.RequestKey("voucher", str)
+_SIGNED_ADDRESS = web.RequestKey("voucher", str)
 
 
-def authentication(flags: MarathonFlags) -> Middleware:
+def make_authentication_middleware(flags: MarathonFlags) -> Middleware:
     """Return a middleware that checks each request's credentials, and determines the client's address.
 
     Credentials are only required if users are configured with `--logins`, or with `--http_credentials` and
     `--http_logins`. Raise ValueError if these flags are malformed.
     """
-    passwords = _passwords(flags)
+    passwords = _read_passwords(flags)
     logins = Logins(flags.logins, passwords) if flags.logins or passwords else None
     challenge = {hdrs.WWW_AUTHENTICATE: f'Basic realm="{flags.http_realm}"'}
 
@@ -46,29 +46,29 @@ def authentication(flags: MarathonFlags) -> Middleware:
         claim = request.headers.get(CLIENT, "")
         address = claim.rpartition(" ")[0]
         has_valid_signature = (
-            claim.isascii() and claim and any(hmac.compare_digest(claim, _signed(address, key)) for key in keys)
+            claim.isascii() and claim and any(hmac.compare_digest(claim, _sign_address(address, key)) for key in keys)
         )
         if has_valid_signature:
             describe(request, address=address)
         else:
             address = request.remote or ""
 
-        request[_VOUCHER] = _signed(address, keys[0])
+        request[_SIGNED_ADDRESS] = _sign_address(address, keys[0])
         return await handler(request)
 
     return authenticate
 
 
-def voucher(request: web.Request) -> str:
+def get_signed_client_address(request: web.Request) -> str:
     """Return the value to send in the header `CLIENT` when this request is forwarded to the leader."""
-    return str(request.get(_VOUCHER, ""))
+    return str(request.get(_SIGNED_ADDRESS, ""))
 
 
-def _signed(address: str, key: str) -> str:
+def _sign_address(address: str, key: str) -> str:
     return f"{address} {hmac.digest(key.encode(), address.encode(), 'sha256').hex()}"
 
 
-def _passwords(flags: MarathonFlags) -> dict[str, tuple[str, ...]]:
+def _read_passwords(flags: MarathonFlags) -> dict[str, tuple[str, ...]]:
     """Return the passwords of each user in `--http_credentials` and in the file `--http_logins`.
 
     A user may have several passwords. The file is only read if `--http_credentials` is given too.

@@ -31,7 +31,7 @@ async def warn_of_unknown_fields(request: web.Request, response: web.StreamRespo
         response.headers.add(hdrs.WARNING, f'299 - "{text}"')
 
 
-def for_client(request: web.Request, json: bytes) -> bytes:
+def adapt_json_for_client(request: web.Request, json: bytes) -> bytes:
     """Return encoded JSON, without the `resourceLimits` of apps if the client is marathon-python.
 
     That library fails on a list of apps if a single one has a field that it does not know. It is recognized by its

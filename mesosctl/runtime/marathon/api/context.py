@@ -18,13 +18,13 @@ import msgspec
 from aiohttp import web
 
 from mesosctl.runtime.flags.marathon import MarathonFlags
-from mesosctl.runtime.http.answers import body_response, long_response, without_collection
+from mesosctl.runtime.http.answers import body_response, long_response, pause_garbage_collection
 from mesosctl.runtime.http.logins import login_of
 from mesosctl.runtime.http.long_bodies import Parts
-from mesosctl.runtime.http.pieces import Shared, json_parts
+from mesosctl.runtime.http.pieces import SharedResponses, json_parts
 from mesosctl.runtime.http.request_bodies import read_body
 from mesosctl.runtime.marathon import options
-from mesosctl.runtime.marathon.api.compatibility import WARNINGS, for_client
+from mesosctl.runtime.marathon.api.compatibility import WARNINGS, adapt_json_for_client
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster
 from mesosctl.runtime.marathon.api.traffic import Traffic
@@ -75,7 +75,7 @@ class Context:
     """The lock that is held while a change of apps, pods or groups is computed."""
     updates: int = 0
     """The number of changes that are being computed, or are waiting for the lock."""
-    shared: Shared = field(default_factory=Shared)
+    shared: SharedResponses = field(default_factory=SharedResponses)
     """Lets concurrent identical requests share the work of building a long response."""
 
     @property
@@ -88,7 +88,7 @@ class Context:
     @cached_property
     def setup(self) -> Setup:
         """The settings from Marathon's flags that reading and validating a definition depend on."""
-        return options.setup(self.flags)
+        return options.make_validation_setup(self.flags)
 
     @property
     def task_users(self) -> TaskUsers:
@@ -99,58 +99,58 @@ class Context:
         return self.writer.archive
 
 
-async def body(request: web.Request) -> Any:
+async def read_json_body(request: web.Request) -> Any:
     """Return the decoded JSON in the request's body.
 
     Raise ApiError if it is not valid JSON, and ValidationError if it has too many values.
     """
 
-    def decoded(content: bytes) -> Any:
+    def decode_within_limits(content: bytes) -> Any:
         if violations := request_excess(content, request.config_dict[LIMITS]):
             raise ValidationError(*violations)
-        with without_collection():
+        with pause_garbage_collection():
             return _decode(content)
 
     try:
-        return await read_body(request, decoded)
+        return await read_body(request, decode_within_limits)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise ApiError(400, "Invalid JSON", details=str(error)) from None
     except RecursionError:
         raise ApiError(400, "Invalid JSON", details="It is nested too deeply") from None
 
 
-async def definition(request: web.Request, kind: Kind) -> Any:
+async def read_definition(request: web.Request, kind: Kind) -> Any:
     """Return the decoded JSON of the definition, or the list of definitions, in the request's body.
 
     Unknown fields are ignored, as clients of Marathon expect. Their paths are stored in the request, so that the
     response can warn of them.
     """
-    raw = await body(request)
+    raw = await read_json_body(request)
     unknown = (
         field.path for document in (raw if isinstance(raw, list) else [raw]) for field in unknown_fields(kind, document)
     )
-    request[WARNINGS] = await beside(request, lambda: list(islice(unknown, _MOST_WARNINGS)))
+    request[WARNINGS] = await run_in_thread_if_large(request, lambda: list(islice(unknown, _MOST_WARNINGS)))
     return raw
 
 
-async def beside(request: web.Request, work: Callable[[], T]) -> T:
+async def run_in_thread_if_large(request: web.Request, work: Callable[[], T]) -> T:
     """Return the result of `work`. It is computed in another thread if the request's body is large."""
     return await read_body(request, lambda _: work(), _LONG_BYTES)
 
 
-def caller(request: web.Request) -> str | None:
+def get_caller_name(request: web.Request) -> str | None:
     """Return the name of the authenticated user, or None. The history of an app records it with each change."""
     login = login_of(request)
     return login.name if login else None
 
 
-def flag(request: web.Request, name: str, default: bool = False) -> bool:
+def read_query_flag(request: web.Request, name: str, default: bool = False) -> bool:
     """Return whether the query parameter is `true`, in upper or lower case. Return `default` if it is absent."""
     value = request.query.get(name)
     return default if value is None else value.strip().lower() == "true"
 
 
-def number(request: web.Request, name: str, default: int) -> int:
+def read_query_number(request: web.Request, name: str, default: int) -> int:
     """Return a query parameter as a whole number, or `default` if it is absent. Raise ValidationError if malformed."""
     text = request.query.get(name)
     if text is None:
@@ -160,45 +160,47 @@ def number(request: web.Request, name: str, default: int) -> int:
     return int(text)
 
 
-def answer(request: web.Request, value: object, status: int = 200, **headers: str) -> web.Response:
+def make_json_response(request: web.Request, value: object, status: int = 200, **headers: str) -> web.Response:
     """Return a response with `value` as JSON, and with these additional headers."""
-    response = body_response(request, for_client(request, _encode(value)), "application/json", status)
+    response = body_response(request, adapt_json_for_client(request, _encode(value)), "application/json", status)
     for name, text in headers.items():
         response.headers[name] = text
     return response
 
 
-async def answer_in_pieces(request: web.Request, value: object, status: int = 200) -> web.Response:
+async def make_response_in_pieces(request: web.Request, value: object, status: int = 200) -> web.Response:
     """Return a JSON response for a value that may contain lazy lists (`Later`), which are encoded in pieces."""
-    return await _parts_response(request, await json_parts(value), status)
+    return await _make_response_from_parts(request, await json_parts(value), status)
 
 
-async def long_answer(context: Context, request: web.Request, view: Callable[[], object]) -> web.Response:
+async def make_shared_response(context: Context, request: web.Request, view: Callable[[], object]) -> web.Response:
     """Return a JSON response for the result of `view`, which contains lazy lists (`Later`).
 
     Other requests are served while it is encoded. Concurrent requests with the same path and query share one response,
     so `view` may be called after a wait. It must therefore read all state itself: a list that was computed beforehand
     would be out of date.
     """
-    return await _parts_response(request, await context.shared.parts(request.path_qs, view, json_parts), 200)
+    return await _make_response_from_parts(request, await context.shared.parts(request.path_qs, view, json_parts), 200)
 
 
-async def _parts_response(request: web.Request, parts: Parts, status: int) -> web.Response:
-    response = await long_response(request, [for_client(request, part) for part in parts], "application/json")
+async def _make_response_from_parts(request: web.Request, parts: Parts, status: int) -> web.Response:
+    response = await long_response(
+        request, [adapt_json_for_client(request, part) for part in parts], "application/json"
+    )
     response.set_status(status)
     return response
 
 
-def deployed(
+def make_deployment_response(
     request: web.Request, deployment: Deployment, status: int = 200, location: str | None = None
 ) -> web.Response:
     """Return the usual response to a change, which gives the id and the version of its deployment."""
     value = {"version": deployment.version, "deploymentId": deployment.id}
-    response = answer(request, value, status)
-    return announce(response, deployment, location)
+    response = make_json_response(request, value, status)
+    return add_deployment_headers(response, deployment, location)
 
 
-def announce(response: web.Response, deployment: Deployment, location: str | None = None) -> web.Response:
+def add_deployment_headers(response: web.Response, deployment: Deployment, location: str | None = None) -> web.Response:
     """Add the deployment's id, and the location if there is one, to the response's headers. Return the response."""
     response.headers[DEPLOYMENT_HEADER] = deployment.id
     if location:

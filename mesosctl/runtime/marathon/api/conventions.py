@@ -30,22 +30,22 @@ _DAY_SECONDS = "86400"
 
 
 @web.middleware
-async def negotiated(request: web.Request, handler: Handler) -> web.StreamResponse:
+async def require_json(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Refuse requests whose body is not JSON, or whose client does not accept JSON.
 
     Requests from pages of other sites are refused earlier (`mesosctl.runtime.http.browsers`).
     """
     if route_path(request).startswith((*_API, LOGGING)) and route_path(request) != EVENTS:
-        if request.body_exists and not _readable(request):
+        if request.body_exists and not _has_json_body(request):
             raise ApiError(415, "Unsupported Media Type", details="Send Content-Type: application/json, uncompressed")
-        if not _wants(request):
+        if not _accepts_our_formats(request):
             raise ApiError(406, "Not Acceptable")
     return await handler(request)
 
 
-def wants_text(request: web.Request) -> bool:
+def prefers_plain_text(request: web.Request) -> bool:
     """Return whether plain text comes before JSON in the request's `Accept` header."""
-    for media_type in _accepted(request):
+    for media_type in _list_accepted_types(request):
         if media_type in (_JSON, "*/*"):
             return False
         if media_type == _PLAIN:
@@ -53,7 +53,7 @@ def wants_text(request: web.Request) -> bool:
     return False
 
 
-async def uncached(request: web.Request, response: web.StreamResponse) -> None:
+async def forbid_caching(request: web.Request, response: web.StreamResponse) -> None:
     """Add headers that forbid caching to a response of the API, because Marathon's state changes all the time.
 
     aiohttp calls this just before it sends a response.
@@ -86,7 +86,7 @@ class Origins:
 
         return preflight
 
-    async def announce(self, request: web.Request, response: web.StreamResponse) -> None:
+    async def add_cors_headers(self, request: web.Request, response: web.StreamResponse) -> None:
         """Add the headers that let a page of an allowed origin read the response, just before it is sent."""
         if self._allows(request):
             response.headers[hdrs.ACCESS_CONTROL_ALLOW_ORIGIN] = (
@@ -99,7 +99,7 @@ class Origins:
         return origin is not None and ("*" in self.allowed or origin in self.allowed)
 
 
-def _readable(request: web.Request) -> bool:
+def _has_json_body(request: web.Request) -> bool:
     """Return whether the body is uncompressed JSON, judging by the headers. A missing content type counts as JSON."""
     if request.headers.get(hdrs.CONTENT_ENCODING, _IDENTITY) != _IDENTITY:
         return False
@@ -110,17 +110,17 @@ def _is_json(content_type: str) -> bool:
     return content_type == _JSON or content_type.endswith("+json")
 
 
-def _accepted(request: web.Request) -> list[str]:
+def _list_accepted_types(request: web.Request) -> list[str]:
     """Return the media types in the `Accept` header, in their order and without parameters."""
     return [
         part.split(";")[0].strip().lower() for part in ",".join(request.headers.getall(hdrs.ACCEPT, ["*/*"])).split(",")
     ]
 
 
-def _wants(request: web.Request) -> bool:
+def _accepts_our_formats(request: web.Request) -> bool:
     """Return whether the client accepts JSON, or accepts plain text and asks for a list of tasks."""
     has_text_form = request.method in ("GET", "HEAD") and request.path.rstrip("/").endswith(_TASKS)
-    for media_type in _accepted(request):
+    for media_type in _list_accepted_types(request):
         if (
             media_type in ("", "*/*", "application/*")
             or _is_json(media_type)

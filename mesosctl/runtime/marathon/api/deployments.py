@@ -14,8 +14,8 @@ from aiohttp import web
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.pieces import Later
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
-from mesosctl.runtime.marathon.api.context import Context, deployed, long_answer
-from mesosctl.runtime.marathon.api.views import readiness_view
+from mesosctl.runtime.marathon.api.context import Context, make_deployment_response, make_shared_response
+from mesosctl.runtime.marathon.api.views import render_readiness_result
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Progress, Step
 
@@ -35,9 +35,9 @@ class DeploymentRoutes:
     async def list(self, request: web.Request) -> web.Response:
         def view() -> object:
             marathon = self._context.marathon
-            return Later(partial(_view, marathon), marathon.deployments)
+            return Later(partial(_render_deployment, marathon), marathon.deployments)
 
-        return await long_answer(self._context, request, view)
+        return await make_shared_response(self._context, request, view)
 
     async def cancel(self, request: web.Request) -> web.Response:
         """Cancel a deployment, and respond with the new deployment that reverts it.
@@ -46,14 +46,14 @@ class DeploymentRoutes:
         """
         deployment = TreeAdmission(self._context, request).cancel(request.match_info["id"])
         await self._context.writer.flush()
-        return deployed(request, deployment) if deployment else empty_response(202)
+        return make_deployment_response(request, deployment) if deployment else empty_response(202)
 
 
-def steps_view(steps: tuple[Step, ...]) -> list[Json]:
+def render_steps(steps: tuple[Step, ...]) -> list[Json]:
     return [{"actions": [action.json() for action in step.actions]} for step in steps]
 
 
-def _view(marathon: Marathon, progress: Progress) -> Json:
+def _render_deployment(marathon: Marathon, progress: Progress) -> Json:
     """Return the JSON of a running deployment: what it affects, its steps, and the actions of the current step.
 
     Each current action includes the results of the readiness checks of its app.
@@ -64,15 +64,15 @@ def _view(marathon: Marathon, progress: Progress) -> Json:
 
     readiness_by_app: dict[str, list[Json]] = {}
     for result in progress.readiness:
-        if instance := marathon.instance_of(result.task_id):
-            readiness_by_app.setdefault(instance.app_id, []).append(readiness_view(result))
+        if instance := marathon.find_instance(result.task_id):
+            readiness_by_app.setdefault(instance.app_id, []).append(render_readiness_result(result))
 
     return {
         "id": deployment.id,
         "version": deployment.version,
         "affectedApps": [id for id in deployment.affected if id not in pod_ids],
         "affectedPods": [id for id in deployment.affected if id in pod_ids],
-        "steps": steps_view(deployment.steps),
+        "steps": render_steps(deployment.steps),
         "currentActions": [
             {**action.json(), "readinessCheckResults": readiness_by_app.get(action.app, [])}
             for action in current_actions

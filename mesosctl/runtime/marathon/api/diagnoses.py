@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from mesosctl.runtime.marathon.api.context import Context, answer, flag
+from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_query_flag
 from mesosctl.runtime.marathon.core.standstills import find_blocked_jobs, find_held_apps
 from mesosctl.shared.marathon_model import ValidationError, Violation, absolute
 from mesosctl.shared.marathon_model.answers.diagnosis import TROUBLED, AppStatus, DiagnosesAnswer
@@ -26,7 +26,7 @@ class Diagnoses:
     async def list(self, request: web.Request) -> web.Response:
         """Respond with the diagnoses that match the query, which the module's docstring describes."""
         statuses = set(request.query.getall("status", ()))
-        if flag(request, "troubled"):
+        if read_query_flag(request, "troubled"):
             statuses.update(TROUBLED)
         statuses = statuses or set(AppStatus)
         if not statuses <= set(AppStatus):
@@ -34,11 +34,11 @@ class Diagnoses:
 
         marathon = self._context.marathon
         ids = set(map(absolute, request.query.getall("id", ()))) or marathon.specs.keys()
-        diagnoses = [marathon.diagnosis(marathon.specs[id]) for id in sorted(ids) if id in marathon.specs]
+        diagnoses = [marathon.diagnose(marathon.specs[id]) for id in sorted(ids) if id in marathon.specs]
         matching = tuple(diagnosis for diagnosis in diagnoses if diagnosis.status in statuses)
-        if not flag(request, "troubled"):
-            return answer(request, DiagnosesAnswer(matching, marathon.has_master))
+        if not read_query_flag(request, "troubled"):
+            return make_json_response(request, DiagnosesAnswer(matching, marathon.has_master))
 
         held_apps = tuple(find_held_apps(matching, marathon.instances))
         blocked_jobs = tuple(find_blocked_jobs(marathon.jobs))
-        return answer(request, TroublesAnswer(matching, marathon.has_master, held_apps, blocked_jobs))
+        return make_json_response(request, TroublesAnswer(matching, marathon.has_master, held_apps, blocked_jobs))

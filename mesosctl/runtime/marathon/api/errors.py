@@ -31,20 +31,20 @@ class ApiError(Exception):
         super().__init__(message)
 
 
-def unknown_app(id: str) -> ApiError:
+def make_unknown_app_error(id: str) -> ApiError:
     return ApiError(404, f"App '{id}' does not exist")
 
 
-def unknown_task(id: str) -> ApiError:
+def make_unknown_task_error(id: str) -> ApiError:
     return ApiError(404, f"Task '{id}' does not exist")
 
 
-def unknown_group(id: str) -> ApiError:
+def make_unknown_group_error(id: str) -> ApiError:
     return ApiError(404, f"Group '{id}' does not exist")
 
 
 @web.middleware
-async def json_errors(request: web.Request, handler: Handler) -> web.StreamResponse:
+async def convert_errors_to_json(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Call the handler, and turn the exception that it may raise into a JSON error response.
 
     An unexpected exception is logged, and gives status 500. An OPTIONS request for a path that has no handler for it is
@@ -53,36 +53,36 @@ async def json_errors(request: web.Request, handler: Handler) -> web.StreamRespo
     try:
         return await handler(request)
     except ApiError as error:
-        return _answer(error.status, error.body)
+        return _make_error_response(error.status, error.body)
     except Refusal as refusal:
-        return _answer(refusal.status, {"message": refusal.text})
+        return _make_error_response(refusal.status, {"message": refusal.text})
     except ModelError as error:
-        return _answer(error.status, error.body())
+        return _make_error_response(error.status, error.body())
     except LockedError as error:
         message = (
             "App is locked by one or more deployments. Override with the option '?force=true'."
             " View details at '/v2/deployments/<DEPLOYMENT_ID>'."
         )
-        return _answer(409, {"message": message, "deployments": [{"id": id} for id in error.deployments]})
+        return _make_error_response(409, {"message": message, "deployments": [{"id": id} for id in error.deployments]})
     except TooManyDeploymentsError:
-        return _answer(403, {"message": TOO_MANY_DEPLOYMENTS})
+        return _make_error_response(403, {"message": TOO_MANY_DEPLOYMENTS})
     except UnknownDeploymentError as error:
-        return _answer(404, {"message": f"DeploymentPlan {error} does not exist"})
+        return _make_error_response(404, {"message": f"DeploymentPlan {error} does not exist"})
     except web.HTTPNotFound:
-        return _answer(404, {"message": f"URI not found: {request.rel_url.raw_path}"})
+        return _make_error_response(404, {"message": f"URI not found: {request.rel_url.raw_path}"})
     except web.HTTPMethodNotAllowed as error:
         allowed = ", ".join(sorted({*error.allowed_methods, "OPTIONS"}))
         if request.method == "OPTIONS":
             return web.Response(headers={hdrs.ALLOW: allowed})
-        return _answer(405, {"message": "Method Not Allowed"}, {str(hdrs.ALLOW): allowed})
+        return _make_error_response(405, {"message": "Method Not Allowed"}, {str(hdrs.ALLOW): allowed})
     except web.HTTPRequestEntityTooLarge as error:
-        return _answer(413, {"message": "Request Entity Too Large", "details": error.text})
+        return _make_error_response(413, {"message": "Request Entity Too Large", "details": error.text})
     except web.HTTPException:
         raise
     except Exception:
         log.exception("Cannot answer %s %s", request.method, request.path)
-        return _answer(500, {"message": "Internal Server Error"})
+        return _make_error_response(500, {"message": "Internal Server Error"})
 
 
-def _answer(status: int, body: object, headers: dict[str, str] | None = None) -> web.Response:
+def _make_error_response(status: int, body: object, headers: dict[str, str] | None = None) -> web.Response:
     return web.Response(status=status, body=msgspec.json.encode(body), content_type="application/json", headers=headers)

@@ -11,11 +11,11 @@ import contextlib
 
 from aiohttp import hdrs, web
 
-from mesosctl.runtime.marathon.api.compatibility import for_client
+from mesosctl.runtime.marathon.api.compatibility import adapt_json_for_client
 from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.errors import ApiError
-from mesosctl.runtime.marathon.api.redaction import redacted
-from mesosctl.runtime.marathon.api.rights import limited_login
+from mesosctl.runtime.marathon.api.redaction import redact_json
+from mesosctl.runtime.marathon.api.rights import get_non_admin_login
 
 PATH = "/v2/events"
 HEARTBEAT_SECONDS = 15.0
@@ -54,11 +54,11 @@ class Events:
             # Encode all apps in advance, so that the first event with a full plan does not block the event loop.
             await self._bus.prepare(self._context.core.root)
         subscription = self._bus.subscribe(kinds, light=light, cut_off=disconnect)
-        remote, login = request.remote or "", limited_login(request)
+        remote, login = request.remote or "", get_non_admin_login(request)
 
         try:
             await response.prepare(request)
-            self._bus.say("event_stream_attached", remoteAddress=remote)
+            self._bus.publish_now("event_stream_attached", remoteAddress=remote)
             with contextlib.suppress(ConnectionError):
                 while True:
                     try:
@@ -70,10 +70,10 @@ class Events:
 
                     if event is None:
                         break
-                    data = await redacted(event[1], login) if login else event[1]
-                    data = for_client(request, data)
+                    data = await redact_json(event[1], login) if login else event[1]
+                    data = adapt_json_for_client(request, data)
                     await response.write(b"event: %b\r\ndata: %b\r\n\r\n" % (event[0].encode(), data))
         finally:
-            self._bus.leave(subscription)
-            self._bus.say("event_stream_detached", remoteAddress=remote)
+            self._bus.unsubscribe(subscription)
+            self._bus.publish_now("event_stream_detached", remoteAddress=remote)
         return response

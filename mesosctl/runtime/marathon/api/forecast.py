@@ -18,10 +18,10 @@ from aiohttp import hdrs
 
 from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster
-from mesosctl.runtime.marathon.core.obstacles import STOP_OLD_FIRST, no_room
+from mesosctl.runtime.marathon.core.obstacles import STOP_OLD_FIRST, make_no_room_obstacle
 from mesosctl.runtime.marathon.core.offer_matching import RemainingOffer
 from mesosctl.runtime.marathon.core.placement import Placement
-from mesosctl.runtime.marathon.core.reconciler import DesiredState, capacity
+from mesosctl.runtime.marathon.core.reconciler import DesiredState, compute_upgrade_limits
 from mesosctl.runtime.marathon.core.reservation_fit import ReservationFit
 from mesosctl.runtime.marathon.core.room import RoomForApp
 from mesosctl.runtime.marathon.core.structs import Condition, Instance
@@ -37,16 +37,16 @@ _TIMEOUT = aiohttp.ClientTimeout(total=3)
 _Agent = Response.GetAgents.Agent
 
 
-async def lack_of_room(context: Context, login: str | None, restarted: Sequence[RunSpec]) -> list[Finding]:
+async def forecast_lack_of_room(context: Context, login: str | None, restarted: Sequence[RunSpec]) -> list[Finding]:
     """Return a warning for each lack of room that restarting apps with these new definitions would run into.
 
     `login` is the value of the client's `Authorization` header. If the master cannot be asked, there are no warnings.
     """
-    agents = await _agents(context.master, login) if context.master and restarted else ()
-    return await asyncio.to_thread(lambda: list(_findings(context, agents, restarted))) if agents else []
+    agents = await _fetch_agents(context.master, login) if context.master and restarted else ()
+    return await asyncio.to_thread(lambda: list(_check_apps(context, agents, restarted))) if agents else []
 
 
-async def _agents(master: LeadingMaster, login: str | None) -> Sequence[_Agent]:
+async def _fetch_agents(master: LeadingMaster, login: str | None) -> Sequence[_Agent]:
     """Ask the master for its agents. Return an empty sequence if the request fails."""
     headers = {hdrs.ACCEPT: "application/json", **({hdrs.AUTHORIZATION: login} if login else {})}
     url, ssl = master.url.with_path("/api/v1"), master.tls.context if master.tls else True
@@ -62,7 +62,7 @@ async def _agents(master: LeadingMaster, login: str | None) -> Sequence[_Agent]:
     return response.get_agents.agents if response.get_agents else ()
 
 
-def _findings(context: Context, agents: Sequence[_Agent], restarted: Sequence[RunSpec]) -> Iterator[Finding]:
+def _check_apps(context: Context, agents: Sequence[_Agent], restarted: Sequence[RunSpec]) -> Iterator[Finding]:
     """Yield the warnings for those of the restarted apps that have running instances."""
     usable = (agent for agent in agents if agent.active and not agent.deactivated)
     offers = {offer.agent.id: offer for offer in (_as_offer(agent, context) for agent in usable)}
@@ -71,7 +71,7 @@ def _findings(context: Context, agents: Sequence[_Agent], restarted: Sequence[Ru
         instances = context.marathon.instances(spec.id)
         running = [instance for instance in instances if instance.condition is Condition.RUNNING]
         if running and spec.instances:
-            check = _reservations if spec.resident else _old_instances
+            check = _check_reservations if spec.resident else _check_room_beside_old_instances
             yield from check(context, spec, running, offers)
 
 
@@ -79,7 +79,10 @@ def _as_offer(agent: _Agent, context: Context) -> RemainingOffer:
     """Return the agent's unallocated resources in the form of an offer, so that offer matching can be used on them."""
     info, framework_id = agent.agent_info, context.archive.framework_id or ""
     assert info.id
-    free = Resources.of(agent.total_resources) - Resources.of(agent.allocated_resources).unallocated()
+    free = (
+        Resources.from_messages(agent.total_resources)
+        - Resources.from_messages(agent.allocated_resources).to_unallocated()
+    )
 
     offer = Offer(
         id=OfferID(""),
@@ -88,12 +91,12 @@ def _as_offer(agent: _Agent, context: Context) -> RemainingOffer:
         hostname=info.hostname,
         domain=info.domain,
         attributes=info.attributes,
-        resources=free.messages(),
+        resources=free.to_messages(),
     )
-    return RemainingOffer.of(offer, framework_id)
+    return RemainingOffer.from_offer(offer, framework_id)
 
 
-def _reservations(
+def _check_reservations(
     context: Context, spec: RunSpec, running: Sequence[Instance], offers: Mapping[str, RemainingOffer]
 ) -> Iterator[Finding]:
     """Yield a warning for each instance of a resident app whose new definition does not fit on its agent.
@@ -107,15 +110,15 @@ def _reservations(
             fit = ReservationFit(instance, spec, idle, free[site.agent.id], context.setup.role, Random(0))
             free[site.agent.id] = fit.free
             if fit.is_short:
-                obstacle = no_room(site.agent.host, fit.shortages, fit.missing_ports)
+                obstacle = make_no_room_obstacle(site.agent.host, fit.shortages, fit.missing_ports)
                 yield Finding(Code.NO_ROOM, spec.id, "/", obstacle.message, obstacle.fix)
 
 
-def _old_instances(
+def _check_room_beside_old_instances(
     context: Context, spec: RunSpec, running: Sequence[Instance], offers: Mapping[str, RemainingOffer]
 ) -> Iterator[Finding]:
     """Yield a warning if the new instances fit only after an old one has stopped, and none may stop first."""
-    minimum_serving, _ = capacity(DesiredState(spec, spec.instances))
+    minimum_serving, _ = compute_upgrade_limits(DesiredState(spec, spec.instances))
     if len(running) > minimum_serving or (len(running) > 1 and not states_strategy(spec)):
         return  # an old instance may stop first
 

@@ -14,13 +14,20 @@ from aiohttp import web
 from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.http.pieces import Later
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
-from mesosctl.runtime.marathon.api.context import Context, answer, definition, deployed, flag, long_answer
-from mesosctl.runtime.marathon.api.deployments import steps_view
-from mesosctl.runtime.marathon.api.errors import ApiError, unknown_group
-from mesosctl.runtime.marathon.api.paths import routes_below
-from mesosctl.runtime.marathon.api.pod_views import pod_status
+from mesosctl.runtime.marathon.api.context import (
+    Context,
+    make_deployment_response,
+    make_json_response,
+    make_shared_response,
+    read_definition,
+    read_query_flag,
+)
+from mesosctl.runtime.marathon.api.deployments import render_steps
+from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_group_error
+from mesosctl.runtime.marathon.api.paths import make_routes_below
+from mesosctl.runtime.marathon.api.pod_views import render_pod_status
 from mesosctl.runtime.marathon.api.rights import require_own
-from mesosctl.runtime.marathon.api.views import app_view, embeds
+from mesosctl.runtime.marathon.api.views import parse_embeds, render_app
 from mesosctl.shared.marathon_model import (
     Group,
     InvalidJson,
@@ -35,8 +42,8 @@ from mesosctl.shared.marathon_model.edits import Edit, Presence
 from mesosctl.shared.marathon_model.group import ROOT
 
 PATH = "/v2/groups"
-_DEFAULT = ("group.groups", "group.apps", "group.pods")
-_NEVER = version_text(0)
+_DEFAULT_EMBEDS = ("group.groups", "group.apps", "group.pods")
+_INITIAL_VERSION = version_text(0)
 """The version of the root group before the first change."""
 
 
@@ -46,7 +53,7 @@ class Groups:
 
     def routes(self) -> list[web.RouteDef]:
         group = {"GET": self.show, "POST": self.create, "PUT": self.replace, "DELETE": self.delete}
-        return routes_below(
+        return make_routes_below(
             PATH,
             [
                 ("(.*)/apps", {**group, "GET": self.apps}),
@@ -58,7 +65,7 @@ class Groups:
         )
 
     async def show(self, request: web.Request, id: str) -> web.Response:
-        return await self._answer(request, lambda: self._group(id))
+        return await self._respond_with_group(request, lambda: self._get_group(id))
 
     async def apps(self, request: web.Request, id: str) -> web.Response:
         """Respond with the apps of a group and of the groups below it.
@@ -68,47 +75,47 @@ class Groups:
         if find_group(self._context.marathon.root, f"{id}/apps") is not None:
             return await self.show(request, f"{id}/apps")
 
-        embed = embeds(request.query.getall("embed", []))
+        embed = parse_embeds(request.query.getall("embed", []))
 
         def view() -> object:
-            sorted_apps = [app for _, app in sorted(apps(self._group(id or ROOT)).items())]
-            return Later(lambda app: app_view(self._context, app, embed), sorted_apps)
+            sorted_apps = [app for _, app in sorted(apps(self._get_group(id or ROOT)).items())]
+            return Later(lambda app: render_app(self._context, app, embed), sorted_apps)
 
-        return await long_answer(self._context, request, view)
+        return await make_shared_response(self._context, request, view)
 
     async def versions(self, request: web.Request, id: str) -> web.Response:
         """Respond with the list of the group's stored versions."""
-        self._group(id or ROOT)  # raises a 404 error for an unknown group
-        return answer(request, self._context.archive.group_versions(id or ROOT))
+        self._get_group(id or ROOT)  # raises a 404 error for an unknown group
+        return make_json_response(request, self._context.archive.group_versions(id or ROOT))
 
     async def version(self, request: web.Request, id: str, version: str) -> web.Response:
         """Respond with the group as it was in one version."""
-        return await self._answer(request, lambda: self._at(id or ROOT, version))
+        return await self._respond_with_group(request, lambda: self._get_group_version(id or ROOT, version))
 
     async def create(self, request: web.Request, id: str) -> web.Response:
-        raw = await self._sent(request)
-        edit = Edit("group", self._meant(raw, id), raw, Presence.NEW)
+        raw = await self._read_group_definition(request)
+        edit = Edit("group", self._resolve_group_id(raw, id), raw, Presence.NEW)
         deployment, _ = await TreeAdmission(self._context, request).deploy(edit)
-        return deployed(request, deployment, 201, f"{PATH}{edit.id}")
+        return make_deployment_response(request, deployment, 201, f"{PATH}{edit.id}")
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
         """Create or update a group. With `?dryRun=true`, only respond with the steps that its deployment would have."""
-        raw = await self._sent(request)
-        admission, edit = TreeAdmission(self._context, request), Edit("group", self._meant(raw, id), raw)
-        if flag(request, "dryRun"):
+        raw = await self._read_group_definition(request)
+        admission, edit = TreeAdmission(self._context, request), Edit("group", self._resolve_group_id(raw, id), raw)
+        if read_query_flag(request, "dryRun"):
             describe(request, changes=False)
-            return answer(request, {"steps": steps_view((await admission.plan(edit)).steps)})
+            return make_json_response(request, {"steps": render_steps((await admission.plan(edit)).steps)})
 
         deployment, _ = await admission.deploy(edit)
-        return deployed(request, deployment)
+        return make_deployment_response(request, deployment)
 
     async def delete(self, request: web.Request, id: str) -> web.Response:
         require_own(request, [id])
-        self._group(id)  # raises a 404 error for an unknown group
+        self._get_group(id)  # raises a 404 error for an unknown group
         deployment, _ = await TreeAdmission(self._context, request).deploy(Edit("removal", id))
-        return deployed(request, deployment)
+        return make_deployment_response(request, deployment)
 
-    def _meant(self, raw: dict[str, Any], base: str) -> str:
+    def _resolve_group_id(self, raw: dict[str, Any], base: str) -> str:
         """Return the id of the group to create or change.
 
         `base` is the id in the URL. If the body has an id too, that one is used, and it may be relative to `base`.
@@ -120,34 +127,36 @@ class Groups:
             raise InvalidJson(Violation("/id", "error.expected.jsstring"))
         return absolute(name, base)
 
-    def _at(self, id: str, version: str) -> Group:
+    def _get_group_version(self, id: str, version: str) -> Group:
         group = self._context.archive.group_at(id, version)
         if group is None:
             raise ApiError(404, f"Group '{id}' does not exist in version '{version}'")
         return group
 
-    async def _sent(self, request: web.Request) -> dict[str, Any]:
-        raw = await definition(request, "group")
+    async def _read_group_definition(self, request: web.Request) -> dict[str, Any]:
+        raw = await read_definition(request, "group")
         if not isinstance(raw, dict):
             raise InvalidJson(Violation("/", "error.expected.jsobject"))
         return raw
 
-    def _group(self, id: str) -> Group:
+    def _get_group(self, id: str) -> Group:
         group = find_group(self._context.marathon.root, id)
         if group is None:
-            raise unknown_group(id)
+            raise make_unknown_group_error(id)
         return group
 
-    async def _answer(self, request: web.Request, get_group: Callable[[], Group]) -> web.Response:
+    async def _respond_with_group(self, request: web.Request, get_group: Callable[[], Group]) -> web.Response:
         """Respond with the group that `get_group` returns, including the parts that `?embed=` asks for."""
-        group_embeds = request.query.getall("embed", []) or _DEFAULT
-        app_embeds = embeds([name for name in group_embeds if name not in _DEFAULT])
-        return await long_answer(self._context, request, lambda: self._view(get_group(), group_embeds, app_embeds))
+        group_embeds = request.query.getall("embed", []) or _DEFAULT_EMBEDS
+        app_embeds = parse_embeds([name for name in group_embeds if name not in _DEFAULT_EMBEDS])
+        return await make_shared_response(
+            self._context, request, lambda: self._render_group(get_group(), group_embeds, app_embeds)
+        )
 
-    def _pod(self, pod: Pod) -> dict[str, Any]:
-        return pod_status(self._context.marathon, pod, self._context.archive.failures.get(pod.id))
+    def _render_pod(self, pod: Pod) -> dict[str, Any]:
+        return render_pod_status(self._context.marathon, pod, self._context.archive.failures.get(pod.id))
 
-    def _view(self, group: Group, group_embeds: Collection[str], app_embeds: Collection[str]) -> dict[str, Any]:
+    def _render_group(self, group: Group, group_embeds: Collection[str], app_embeds: Collection[str]) -> dict[str, Any]:
         """Return the JSON of a group.
 
         `group_embeds` says whether its apps, pods and subgroups are included, and `app_embeds` which optional parts
@@ -156,16 +165,16 @@ class Groups:
         view: dict[str, Any] = {
             "id": group.id,
             "dependencies": list(group.dependencies),
-            "version": group.version or _NEVER,
+            "version": group.version or _INITIAL_VERSION,
         }
 
         if "group.apps" in group_embeds or app_embeds:
             sorted_apps = [app for _, app in sorted(group.apps.items())]
-            view["apps"] = Later(lambda app: app_view(self._context, app, app_embeds), sorted_apps)
+            view["apps"] = Later(lambda app: render_app(self._context, app, app_embeds), sorted_apps)
         if "group.pods" in group_embeds:
-            view["pods"] = Later(self._pod, [pod for _, pod in sorted(group.pods.items())])
+            view["pods"] = Later(self._render_pod, [pod for _, pod in sorted(group.pods.items())])
         if "group.groups" in group_embeds:
             view["groups"] = [
-                self._view(subgroup, group_embeds, app_embeds) for _, subgroup in sorted(group.groups.items())
+                self._render_group(subgroup, group_embeds, app_embeds) for _, subgroup in sorted(group.groups.items())
             ]
         return view

@@ -12,8 +12,8 @@ from typing import Any
 
 from aiohttp import web
 
-from mesosctl.runtime.marathon.api.context import Context, answer, number
-from mesosctl.runtime.marathon.api.errors import unknown_app
+from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_query_number
+from mesosctl.runtime.marathon.api.errors import make_unknown_app_error
 from mesosctl.runtime.marathon.core.structs import HistoryEvent
 from mesosctl.shared.marathon_model import absolute, find_group, version_text
 
@@ -31,7 +31,7 @@ class HistoryRoutes:
     async def list(self, request: web.Request) -> web.Response:
         """Respond with the newest events of the selected apps and pods, ordered from the oldest to the newest."""
         marathon, id = self._context.marathon, absolute(request.query.get("id", "/"))
-        limit = min(number(request, "limit", _DEFAULT_LIMIT), _MAX_LIMIT)
+        limit = min(read_query_number(request, "limit", _DEFAULT_LIMIT), _MAX_LIMIT)
 
         ids = [
             known_id
@@ -39,20 +39,22 @@ class HistoryRoutes:
             if known_id == id or known_id.startswith(f"{id.rstrip('/')}/")
         ]
         if not ids and id not in marathon.specs and find_group(marathon.root, id) is None:
-            raise unknown_app(id)
+            raise make_unknown_app_error(id)
 
         # `position` keeps the order of events with the same time.
         events = (
             (event.at, position, app_id, event)
             for app_id in ids
-            for history in (marathon.history.of(app_id),)
+            for history in (marathon.history.get_history(app_id),)
             for position, event in enumerate((*history.changes[-limit:], *history.incidents))
         )
         newest = heapq.nlargest(limit, events)
-        return answer(request, {"events": [_view(app_id, event) for _, _, app_id, event in reversed(newest)]})
+        return make_json_response(
+            request, {"events": [_render_event(app_id, event) for _, _, app_id, event in reversed(newest)]}
+        )
 
 
-def _view(app_id: str, event: HistoryEvent) -> dict[str, Any]:
+def _render_event(app_id: str, event: HistoryEvent) -> dict[str, Any]:
     task = event.task
     return {
         "id": app_id,

@@ -17,9 +17,9 @@ import msgspec
 from aiohttp import web
 
 from mesosctl.runtime.http.audit import describe
-from mesosctl.runtime.marathon.api.context import Context, answer, body
+from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_json_body
 from mesosctl.runtime.marathon.api.errors import ApiError
-from mesosctl.runtime.marathon.api.rights import limited_login
+from mesosctl.runtime.marathon.api.rights import get_non_admin_login
 from mesosctl.shared.marathon_model import Group, Pod, ValidationError, Violation, absolute
 from mesosctl.shared.marathon_model.answers.serving import IngressReport, route_key
 from mesosctl.shared.marathon_model.ingress import pod_problems
@@ -52,9 +52,11 @@ class IngressRoutes:
         waits up to `WAIT_SECONDS` for a change, and responds with only the digest if there is none. Such a request also
         tells Marathon that the cluster has an ingress. Only admins and ingress hosts can poll in this way.
         """
-        login, after = limited_login(request), request.query.get("after")
+        login, after = get_non_admin_login(request), request.query.get("after")
         if after is None or (login and login.kind != "ingress"):
-            return answer(request, self._document(absolute(request.query["id"]) if "id" in request.query else None))
+            return make_json_response(
+                request, self._build_routes_document(absolute(request.query["id"]) if "id" in request.query else None)
+            )
 
         self._context.marathon.note_ingress()
         bus, deadline = self._context.bus, time.monotonic() + WAIT_SECONDS
@@ -62,9 +64,9 @@ class IngressRoutes:
             subscription = bus.subscribe(_EVENTS, light=True, cut_off=lambda: None)
             try:
                 began = time.monotonic()
-                document = self._document()
+                document = self._build_routes_document()
                 if document["digest"] != after or began >= deadline:
-                    return answer(request, document if document["digest"] != after else {"digest": after})
+                    return make_json_response(request, document if document["digest"] != after else {"digest": after})
 
                 # A large cluster has many events, so pause in proportion to the time that building the response took.
                 pause = max(_PAUSE_SECONDS, 4 * (time.monotonic() - began))
@@ -72,7 +74,7 @@ class IngressRoutes:
                     async with asyncio.timeout(_RECHECK_SECONDS):
                         await subscription.next()
             finally:
-                bus.leave(subscription)
+                bus.unsubscribe(subscription)
             await asyncio.sleep(pause)
 
     async def report(self, request: web.Request) -> web.Response:
@@ -80,18 +82,18 @@ class IngressRoutes:
         # A report comes every few seconds, so the audit log does not treat it as a change.
         describe(request, changes=False)
         try:
-            report = msgspec.convert(await body(request), IngressReport)
+            report = msgspec.convert(await read_json_body(request), IngressReport)
         except msgspec.ValidationError as error:
             raise ValidationError(Violation("/", str(error))) from None
 
-        login = limited_login(request)
+        login = get_non_admin_login(request)
         if login and login.name.rpartition("@")[2] != report.host:
             raise ApiError(403, f"Login '{login.name}' may not report for {report.host}")
 
         self._context.marathon.serving.receive(report)
         return web.Response(status=204)
 
-    def _document(self, only: str | None = None) -> dict[str, Any]:
+    def _build_routes_document(self, only: str | None = None) -> dict[str, Any]:
         """Return the JSON with the routes and label problems of all apps and pods, or of the one with the id `only`.
 
         `digest` is a hash of the content. `blank` is true if Marathon has no state at all, in which case an ingress
@@ -110,7 +112,7 @@ class IngressRoutes:
             owned = table.apps[id]
             problems[id] = owned.problems
             for requested in owned.exposure.routes:
-                route, revisions[route_key(id, requested.index)] = table.live(owned, requested)
+                route, revisions[route_key(id, requested.index)] = table.make_live_route(owned, requested)
                 routes.append(route)
 
         content = {

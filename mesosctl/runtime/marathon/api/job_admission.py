@@ -42,7 +42,9 @@ class JobAdmission:
         self._count: int | None = None
         """The total number of jobs that would then exist. It is None until a dry run adds a job."""
 
-    def job(self, raw: object, presence: Presence, *, id: str | None = None, keeps_schedule: bool = False) -> JobSpec:
+    def check_job(
+        self, raw: object, presence: Presence, *, id: str | None = None, keeps_schedule: bool = False
+    ) -> JobSpec:
         """Parse and check the JSON of a job, and return the job as it may be stored.
 
         `presence` says whether the job must be new or must exist. If `id` is given, the definition must have that id.
@@ -50,14 +52,14 @@ class JobAdmission:
         """
         id_in_body = raw.get("id") if isinstance(raw, dict) else None
         job_id = id or (id_in_body if isinstance(id_in_body, str) else "")
-        old = self._present(job_id)
+        old = self._find_current_job(job_id)
         if old is None and presence is Presence.EXISTING:
             raise RefusedEdit(404, Code.NOT_FOUND, f"Job '{job_id}' does not exist")
         if job_id:
             require_own(self._request, [job_path(job_id)])
 
         job = admit_job(raw, self._context.setup, old)
-        job = replace(job, schedules=tuple(_timed(schedule, _SCHEDULE) for schedule in job.schedules))
+        job = replace(job, schedules=tuple(_normalize_schedule(schedule, _SCHEDULE) for schedule in job.schedules))
         if job.id != job_id:
             raise ValidationError(Violation("/id", f"must be {job_id}, as in the path"))
         if old and keeps_schedule:
@@ -66,46 +68,46 @@ class JobAdmission:
         if old is None or presence is Presence.NEW or job_app(old) != job_app(job):
             # The task is only checked if it is new or has changed, so a task that an admin defined may get another
             # schedule.
-            self._require_task(old, job)
+            self._check_task(old, job)
         if old and presence is Presence.NEW:
             raise RefusedEdit(409, Code.ID_TAKEN, f"Job '{job.id}' already exists")
-        return self._fitting(old, job)
+        return self._check_limits(old, job)
 
-    def with_schedule(self, job: JobSpec, schedule: JobSchedule) -> JobSpec:
+    def check_job_with_schedule(self, job: JobSpec, schedule: JobSchedule) -> JobSpec:
         """Return the job with `schedule` as its only schedule, if it then still fits within the limits."""
-        return self._fitting(job, replace(job, schedules=(schedule,)))
+        return self._check_limits(job, replace(job, schedules=(schedule,)))
 
     def rehearse(self, raw: dict[str, object], presence: Presence, review: ChangeReview) -> None:
         """Do a dry run of `check_job`, and record the changes, the warnings or the refusal in `review`."""
         try:
-            job = self.job(raw, presence)
+            job = self.check_job(raw, presence)
         except ModelError as error:
             review.refuse(error, str(raw.get("id") or ""), raw)
             return
 
-        old = self._present(job.id)
+        old = self._find_current_job(job.id)
         review.compare_job(old, job)
         if old is None:
             self._count = (self._count or len(self._context.marathon.jobs.jobs)) + 1
         self._rehearsed[job.id] = job
 
         for schedule in job.schedules:
-            for warning in cron.warnings(schedule, time.time(), _SCHEDULE):
+            for warning in cron.find_warnings(schedule, time.time(), _SCHEDULE):
                 review.warnings.append(Finding(warning.code, job.id, warning.path, warning.message, warning.fix))
 
-    def _present(self, id: str) -> JobSpec | None:
+    def _find_current_job(self, id: str) -> JobSpec | None:
         """Return the job with this id, or None. A job from earlier in the dry run takes precedence over the stored
         one.
         """
         return self._rehearsed.get(id) or self._context.marathon.jobs.get(id)
 
-    def _require_task(self, old: JobSpec | None, job: JobSpec) -> None:
+    def _check_task(self, old: JobSpec | None, job: JobSpec) -> None:
         """Raise ModelError unless the caller may run the job's task, and its secrets are available."""
         require_unprivileged_job(self._request, old, job, self._context.task_users)
         if missing := list(self._context.marathon.secrets.violations(job_app(job))):
             raise ValidationError(*in_job(job, missing))
 
-    def _fitting(self, old: JobSpec | None, job: JobSpec) -> JobSpec:
+    def _check_limits(self, old: JobSpec | None, job: JobSpec) -> JobSpec:
         """Return the job if it is within the limits, counting the jobs that a dry run has added. Raise ValidationError
         if not.
         """
@@ -122,15 +124,15 @@ class JobAdmission:
 
 def read_schedule(raw: object) -> JobSchedule:
     """Parse and validate the JSON of a schedule. Raise ModelError if it is invalid."""
-    return _timed(admit_schedule(raw), "")
+    return _normalize_schedule(admit_schedule(raw), "")
 
 
-def _timed(written: JobSchedule, path: str) -> JobSchedule:
+def _normalize_schedule(written: JobSchedule, path: str) -> JobSchedule:
     """Return the schedule in the form in which it is stored.
 
     Raise ValidationError, for the field `path`, if the schedule is invalid or would never start a run.
     """
-    schedule = cron.normalized(written)
-    if violations := list(cron.violations(schedule, time.time(), path)):
+    schedule = cron.normalize_schedule(written)
+    if violations := list(cron.find_violations(schedule, time.time(), path)):
         raise ValidationError(*violations)
     return schedule

@@ -32,7 +32,7 @@ from mesosctl.shared.marathon_model.job import JobSpec, job_json
 _METRIC = "service.mesosphere.marathon.job"
 
 
-def job_view(runner: JobRunner, job: JobSpec, embed: Collection[str]) -> JobStatus:
+def render_job(runner: JobRunner, job: JobSpec, embed: Collection[str]) -> JobStatus:
     """Return a job as the API shows it, with the optional parts that `embed` lists."""
     state = runner.state(job.id)
     return JobStatus(
@@ -40,14 +40,14 @@ def job_view(runner: JobRunner, job: JobSpec, embed: Collection[str]) -> JobStat
         run=job_json(job)["run"],
         description=job.description,
         labels=job.labels,
-        schedules=schedule_views(runner, job) if "schedules" in embed else None,
-        active_runs=tuple(run_view(runner, job.id, run) for run in state.active) if "activeRuns" in embed else (),
-        history_summary=_counts(state) if "historySummary" in embed else None,
-        history=_history(state) if "history" in embed else None,
+        schedules=render_schedules(runner, job) if "schedules" in embed else None,
+        active_runs=tuple(render_run(runner, job.id, run) for run in state.active) if "activeRuns" in embed else (),
+        history_summary=_render_run_counts(state) if "historySummary" in embed else None,
+        history=_render_history(state) if "history" in embed else None,
     )
 
 
-def schedule_views(runner: JobRunner, job: JobSpec) -> tuple[ScheduleStatus, ...]:
+def render_schedules(runner: JobRunner, job: JobSpec) -> tuple[ScheduleStatus, ...]:
     """Return the job's schedules as the API shows them, with the time of the next run."""
     return tuple(
         ScheduleStatus(
@@ -57,18 +57,18 @@ def schedule_views(runner: JobRunner, job: JobSpec) -> tuple[ScheduleStatus, ...
             starting_deadline_seconds=schedule.startingDeadlineSeconds,
             concurrency_policy=schedule.concurrencyPolicy,
             enabled=schedule.enabled,
-            next_run_at=_optional_time(runner.upcoming(job.id)),
+            next_run_at=_format_optional_time(runner.get_next_run_time(job.id)),
         )
         for schedule in job.schedules
     )
 
 
-def run_view(runner: JobRunner, job_id: str, run: Run) -> RunStatus:
+def render_run(runner: JobRunner, job_id: str, run: Run) -> RunStatus:
     """Return a run as the API shows it, with its state and all tasks that it has launched."""
     tasks = tuple(
         RunTaskStatus(
             id=task.id,
-            started_at=_time(task.started_at or task.staged_at),
+            started_at=_format_time(task.started_at or task.staged_at),
             status=task.state or "TASK_STAGING",
             host=task.host,
         )
@@ -78,17 +78,17 @@ def run_view(runner: JobRunner, job_id: str, run: Run) -> RunStatus:
     return RunStatus(
         id=run.id,
         job_id=job_id,
-        status=_state(run),
-        created_at=_time(run.created_at),
-        completed_at=_optional_time(run.finished_at),
+        status=_derive_run_state(run),
+        created_at=_format_time(run.created_at),
+        completed_at=_format_optional_time(run.finished_at),
         tasks=tasks,
-        planned_at=_optional_time(run.planned_at),
+        planned_at=_format_optional_time(run.planned_at),
         exit_code=run.exit_code,
-        message=_message(runner, job_id, run),
+        message=_describe_run(runner, job_id, run),
     )
 
 
-def log_sources(state: JobState) -> dict[TaskPlace, bool]:
+def list_log_sources(state: JobState) -> dict[TaskPlace, bool]:
     """Return where the logs of a job's tasks are, newest task first. Each place maps to whether the task has ended."""
     tasks = (task for run in (*state.active, *state.finished) for task in run.tasks)
     sources = {}
@@ -121,7 +121,7 @@ def add_metrics(runner: JobRunner, exposition: Exposition) -> None:
             exposition.add(f"{_METRIC}.{name}", value, kind, help_text, {"id": id})
 
 
-def _state(run: Run) -> RunState:
+def _derive_run_state(run: Run) -> RunState:
     if run.finished_at is not None:
         return RunState.SUCCESS if run.succeeded else RunState.FAILED
     if run.task is None:
@@ -129,58 +129,58 @@ def _state(run: Run) -> RunState:
     return RunState.ACTIVE if run.task.started_at else RunState.STARTING
 
 
-def _message(runner: JobRunner, job_id: str, run: Run) -> str:
+def _describe_run(runner: JobRunner, job_id: str, run: Run) -> str:
     """Return the message that explains a run's state: how it ended or what it waits for. It is empty if all is
     normal.
     """
     if run.finished_at is not None:
         return run.message
     if run.task is None:
-        return f"will be restarted: {run.message}" if run.message else f"waiting: {runner.obstacle(job_id)}"
+        return f"will be restarted: {run.message}" if run.message else f"waiting: {runner.explain_waiting(job_id)}"
     if is_unreachable(run.task):
         return f"{run.task.host} is unreachable; the run stays active until it returns or the run is stopped"
     return "stopping" if run.stopping else ""
 
 
-def _counts(state: JobState) -> RunCounts:
+def _render_run_counts(state: JobState) -> RunCounts:
     return RunCounts(
         success_count=state.success_count,
         failure_count=state.failure_count,
-        last_success_at=_optional_time(state.last(succeeded=True)),
-        last_failure_at=_optional_time(state.last(succeeded=False)),
+        last_success_at=_format_optional_time(state.last(succeeded=True)),
+        last_failure_at=_format_optional_time(state.last(succeeded=False)),
         missed_count=state.missed_count,
-        last_missed_at=_time(state.missed[0].planned_at) if state.missed else None,
+        last_missed_at=_format_time(state.missed[0].planned_at) if state.missed else None,
     )
 
 
-def _history(state: JobState) -> RunHistory:
+def _render_history(state: JobState) -> RunHistory:
     return RunHistory(
-        **asdict(_counts(state)),
-        successful_finished_runs=tuple(_finished(run) for run in state.finished if run.succeeded),
-        failed_finished_runs=tuple(_finished(run) for run in state.finished if not run.succeeded),
+        **asdict(_render_run_counts(state)),
+        successful_finished_runs=tuple(_render_finished_run(run) for run in state.finished if run.succeeded),
+        failed_finished_runs=tuple(_render_finished_run(run) for run in state.finished if not run.succeeded),
         missed_runs=tuple(
-            MissedTimes(planned_at=_time(missed.planned_at), count=missed.count, message=missed.reason)
+            MissedTimes(planned_at=_format_time(missed.planned_at), count=missed.count, message=missed.reason)
             for missed in state.missed
         ),
     )
 
 
-def _finished(run: Run) -> FinishedRun:
+def _render_finished_run(run: Run) -> FinishedRun:
     return FinishedRun(
         id=run.id,
-        created_at=_time(run.created_at),
-        finished_at=_optional_time(run.finished_at),
+        created_at=_format_time(run.created_at),
+        finished_at=_format_optional_time(run.finished_at),
         tasks=tuple(task.id for task in run.tasks),
-        planned_at=_optional_time(run.planned_at),
+        planned_at=_format_optional_time(run.planned_at),
         exit_code=run.exit_code,
         message=run.message,
     )
 
 
-def _time(seconds: float) -> str:
+def _format_time(seconds: float) -> str:
     """Format a Unix time as Metronome does, with `+0000` instead of `Z`."""
     return version_text(seconds).replace("Z", "+0000")
 
 
-def _optional_time(seconds: float | None) -> str | None:
-    return None if seconds is None else _time(seconds)
+def _format_optional_time(seconds: float | None) -> str | None:
+    return None if seconds is None else _format_time(seconds)

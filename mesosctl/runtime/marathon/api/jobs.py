@@ -13,10 +13,16 @@ from aiohttp import web
 from msgspec.structs import replace
 
 from mesosctl.runtime.http.audit import log_now
-from mesosctl.runtime.marathon.api.context import Context, answer, body, caller, flag
+from mesosctl.runtime.marathon.api.context import (
+    Context,
+    get_caller_name,
+    make_json_response,
+    read_json_body,
+    read_query_flag,
+)
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.job_admission import JobAdmission, read_schedule
-from mesosctl.runtime.marathon.api.job_views import job_view, run_view, schedule_views
+from mesosctl.runtime.marathon.api.job_views import render_job, render_run, render_schedules
 from mesosctl.runtime.marathon.core.job_runner import MOST_ACTIVE_RUNS, JobRunner, TooManyRunsError
 from mesosctl.runtime.marathon.core.job_structs import Run
 from mesosctl.shared.marathon_model import ValidationError, Violation
@@ -63,15 +69,15 @@ class Jobs:
         return self._context.marathon.jobs
 
     async def jobs(self, request: web.Request) -> web.Response:
-        runner, embed = self._runner, _embed(request)
-        return answer(request, [job_view(runner, job, embed) for _, job in sorted(runner.jobs.items())])
+        runner, embed = self._runner, _read_embeds(request)
+        return make_json_response(request, [render_job(runner, job, embed) for _, job in sorted(runner.jobs.items())])
 
     async def job(self, request: web.Request) -> web.Response:
-        return answer(request, job_view(self._runner, self._job(request), _embed(request)))
+        return make_json_response(request, render_job(self._runner, self._get_job(request), _read_embeds(request)))
 
     async def create(self, request: web.Request) -> web.Response:
-        job = JobAdmission(self._context, request).job(await body(request), Presence.NEW)
-        return await self._put(request, job, 201)
+        job = JobAdmission(self._context, request).check_job(await read_json_body(request), Presence.NEW)
+        return await self._save_job(request, job, 201)
 
     async def update(self, request: web.Request) -> web.Response:
         """Replace a job's definition.
@@ -79,62 +85,62 @@ class Jobs:
         Under `/v1/jobs`, the job keeps its schedule if the body has no `schedules`. Under `/v0/scheduled-jobs`, the
         body always replaces the schedule.
         """
-        raw = await body(request)
+        raw = await read_json_body(request)
         has_schedules = isinstance(raw, dict) and raw.get("schedules") is not None
         keeps_schedule = not has_schedules and not request.path.startswith(_WITH_SCHEDULES)
 
         admission, id = JobAdmission(self._context, request), request.match_info["job"]
-        return await self._put(
-            request, admission.job(raw, Presence.EXISTING, id=id, keeps_schedule=keeps_schedule), 200
+        return await self._save_job(
+            request, admission.check_job(raw, Presence.EXISTING, id=id, keeps_schedule=keeps_schedule), 200
         )
 
     async def delete(self, request: web.Request) -> web.Response:
         """Delete a job. If it has active runs, this requires `?stopCurrentJobRuns=true`."""
-        job = self._job(request)
-        if self._runner.state(job.id).active and not flag(request, "stopCurrentJobRuns"):
+        job = self._get_job(request)
+        if self._runner.state(job.id).active and not read_query_flag(request, "stopCurrentJobRuns"):
             raise ApiError(409, f"Job '{job.id}' has active runs. Override with '?stopCurrentJobRuns=true'.")
         self._runner.remove(job.id)
-        return await self._stored(request, {})
+        return await self._respond_when_stored(request, {})
 
     async def schedules(self, request: web.Request) -> web.Response:
-        return answer(request, schedule_views(self._runner, self._job(request)))
+        return make_json_response(request, render_schedules(self._runner, self._get_job(request)))
 
     async def schedule(self, request: web.Request) -> web.Response:
-        return answer(request, schedule_views(self._runner, self._scheduled_job(request))[0])
+        return make_json_response(request, render_schedules(self._runner, self._get_scheduled_job(request))[0])
 
     async def create_schedule(self, request: web.Request) -> web.Response:
-        schedule = read_schedule(await body(request))
-        job = self._job(request)
+        schedule = read_schedule(await read_json_body(request))
+        job = self._get_job(request)
         if job.schedules:
             raise ApiError(409, f"Job '{job.id}' already has a schedule, '{job.schedules[0].id}'")
-        return await self._put_schedule(request, job, schedule, 201)
+        return await self._save_schedule(request, job, schedule, 201)
 
     async def update_schedule(self, request: web.Request) -> web.Response:
-        schedule = read_schedule(await body(request))
-        job = self._scheduled_job(request)
+        schedule = read_schedule(await read_json_body(request))
+        job = self._get_scheduled_job(request)
         if schedule.id != job.schedules[0].id:
             raise ValidationError(Violation("/id", f"must be {job.schedules[0].id}, as in the path"))
-        return await self._put_schedule(request, job, schedule, 200)
+        return await self._save_schedule(request, job, schedule, 200)
 
     async def delete_schedule(self, request: web.Request) -> web.Response:
-        self._runner.put(replace(self._scheduled_job(request), schedules=()))
-        return await self._stored(request, {})
+        self._runner.put(replace(self._get_scheduled_job(request), schedules=()))
+        return await self._respond_when_stored(request, {})
 
     async def runs(self, request: web.Request) -> web.Response:
         """Respond with the job's active runs."""
-        id = self._job(request).id
-        return answer(request, [run_view(self._runner, id, run) for run in self._runner.state(id).active])
+        id = self._get_job(request).id
+        return make_json_response(request, [render_run(self._runner, id, run) for run in self._runner.state(id).active])
 
     async def run(self, request: web.Request) -> web.Response:
         """Respond with one active run. With `?embed=history`, finished runs are found too."""
-        id = self._job(request).id
+        id = self._get_job(request).id
         state = self._runner.state(id)
-        run = _run(request, (*state.active, *(state.finished if "history" in _embed(request) else ())))
-        return answer(request, run_view(self._runner, id, run))
+        run = _require_run(request, (*state.active, *(state.finished if "history" in _read_embeds(request) else ())))
+        return make_json_response(request, render_run(self._runner, id, run))
 
     async def start(self, request: web.Request) -> web.Response:
         """Start a run of the job now. With `?idSuffix=`, the client chooses the end of the run's id."""
-        id, suffix = self._job(request).id, request.query.get("idSuffix", "")
+        id, suffix = self._get_job(request).id, request.query.get("idSuffix", "")
         if suffix and not re.fullmatch("[A-Za-z0-9]{5}", suffix):
             raise ValidationError(Violation("/idSuffix", "must be five letters or digits"))
 
@@ -142,12 +148,12 @@ class Jobs:
             run = self._runner.run(id, suffix)
         except TooManyRunsError:
             raise ApiError(409, f"Job '{id}' already has {MOST_ACTIVE_RUNS} active runs") from None
-        return await self._stored(request, run_view(self._runner, id, run), 201)
+        return await self._respond_when_stored(request, render_run(self._runner, id, run), 201)
 
     async def stop(self, request: web.Request) -> web.Response:
-        id, login = self._job(request).id, caller(request)
-        self._runner.stop(id, _run(request, self._runner.state(id).active), f"stopped by {login or 'request'}")
-        return await self._stored(request, {})
+        id, login = self._get_job(request).id, get_caller_name(request)
+        self._runner.stop(id, _require_run(request, self._runner.state(id).active), f"stopped by {login or 'request'}")
+        return await self._respond_when_stored(request, {})
 
     async def queue(self, request: web.Request) -> web.Response:
         """Respond with the runs that are waiting for their task to be launched, grouped by job."""
@@ -155,42 +161,42 @@ class Jobs:
             id: [{"runId": run.id} for run in self._runner.state(id).active if run.task is None]
             for id in sorted(self._runner.jobs)
         }
-        return answer(request, [{"jobId": id, "runs": runs} for id, runs in waiting.items() if runs])
+        return make_json_response(request, [{"jobId": id, "runs": runs} for id, runs in waiting.items() if runs])
 
-    def _job(self, request: web.Request) -> JobSpec:
-        return known_job(self._runner, request.match_info["job"])
+    def _get_job(self, request: web.Request) -> JobSpec:
+        return require_job(self._runner, request.match_info["job"])
 
-    def _scheduled_job(self, request: web.Request) -> JobSpec:
+    def _get_scheduled_job(self, request: web.Request) -> JobSpec:
         """Return the job in the URL. Raise a 404 error unless it has the schedule that the URL names."""
-        job, name = self._job(request), request.match_info["name"]
+        job, name = self._get_job(request), request.match_info["name"]
         if not job.schedules or job.schedules[0].id != name:
             raise ApiError(404, f"Job '{job.id}' has no schedule '{name}'")
         return job
 
-    async def _put(self, request: web.Request, job: JobSpec, status: int) -> web.Response:
+    async def _save_job(self, request: web.Request, job: JobSpec, status: int) -> web.Response:
         """Store a job that has been checked, and respond with it. With `?dryRun=true`, only respond."""
-        if flag(request, "dryRun"):
-            return answer(request, job_json(job))
+        if read_query_flag(request, "dryRun"):
+            return make_json_response(request, job_json(job))
 
         self._runner.put(job)
         embed = ["schedules"] if job.schedules or request.path.startswith(_WITH_SCHEDULES) else []
-        return await self._stored(request, job_view(self._runner, job, embed), status)
+        return await self._respond_when_stored(request, render_job(self._runner, job, embed), status)
 
-    async def _put_schedule(
+    async def _save_schedule(
         self, request: web.Request, job: JobSpec, schedule: JobSchedule, status: int
     ) -> web.Response:
-        job = JobAdmission(self._context, request).with_schedule(job, schedule)
+        job = JobAdmission(self._context, request).check_job_with_schedule(job, schedule)
         self._runner.put(job)
-        return await self._stored(request, schedule_views(self._runner, job)[0], status)
+        return await self._respond_when_stored(request, render_schedules(self._runner, job)[0], status)
 
-    async def _stored(self, request: web.Request, view: object, status: int = 200) -> web.Response:
+    async def _respond_when_stored(self, request: web.Request, view: object, status: int = 200) -> web.Response:
         """Write the audit line, wait until the change is stored, and then respond with `view`."""
         log_now(request)  # the change is made even if the client does not wait for the answer
         await self._context.writer.flush()
-        return answer(request, view, status)
+        return make_json_response(request, view, status)
 
 
-def known_job(runner: JobRunner, id: str) -> JobSpec:
+def require_job(runner: JobRunner, id: str) -> JobSpec:
     """Return the job with this id. Raise a 404 error if there is none."""
     job = runner.get(id)
     if job is None:
@@ -198,7 +204,7 @@ def known_job(runner: JobRunner, id: str) -> JobSpec:
     return job
 
 
-def _run(request: web.Request, runs: Iterable[Run]) -> Run:
+def _require_run(request: web.Request, runs: Iterable[Run]) -> Run:
     """Return the one of `runs` that the URL names. Raise a 404 error if there is none."""
     run = next((run for run in runs if run.id == request.match_info["name"]), None)
     if run is None:
@@ -206,6 +212,6 @@ def _run(request: web.Request, runs: Iterable[Run]) -> Run:
     return run
 
 
-def _embed(request: web.Request) -> list[str]:
+def _read_embeds(request: web.Request) -> list[str]:
     """Return the optional parts that the query asks for. `embed` may be repeated, or list names separated by commas."""
     return [name for text in request.query.getall("embed", []) for name in text.split(",")]

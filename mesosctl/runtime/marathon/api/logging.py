@@ -13,7 +13,7 @@ from typing import Annotated, Literal
 import msgspec
 from aiohttp import web
 
-from mesosctl.runtime.marathon.api.context import Context, answer, body
+from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_json_body
 from mesosctl.shared.marathon_model import ValidationError, Violation
 from mesosctl.shared.marathon_model.json_reader import read
 
@@ -52,28 +52,28 @@ class Logging:
         names = sorted(
             name for name, logger in logging.root.manager.loggerDict.items() if isinstance(logger, logging.Logger)
         )
-        return answer(request, {name: _level(_logger(name)) for name in (ROOT, *names)})
+        return make_json_response(request, {name: _describe_level(_get_logger(name)) for name in (ROOT, *names)})
 
     async def change(self, request: web.Request) -> web.Response:
         """Set a logger's level, permanently or for `durationSeconds`, and respond with the change."""
-        change = read(await body(request), LevelChange)
+        change = read(await read_json_body(request), LevelChange)
         if not change.logger:
             raise ValidationError(Violation("/logger", "must not be empty"))
 
-        logger = _logger(change.logger)
+        logger = _get_logger(change.logger)
         previous_level = logger.level
         log.info("The log level of %s is now %s", change.logger, change.level)
         logger.setLevel(_LEVELS[change.level])
         if change.durationSeconds is not None:
             asyncio.get_running_loop().call_later(change.durationSeconds, logger.setLevel, previous_level)
-        return answer(request, change)
+        return make_json_response(request, change)
 
 
-def _logger(name: str) -> logging.Logger:
+def _get_logger(name: str) -> logging.Logger:
     return logging.getLogger(None if name == ROOT else name)
 
 
-def _level(logger: logging.Logger) -> str:
+def _describe_level(logger: logging.Logger) -> str:
     """Return the name of the logger's effective level, with a note if it is inherited from a parent logger."""
     name = _NAMES.get(logger.getEffectiveLevel(), logging.getLevelName(logger.getEffectiveLevel()))
     return name if logger.level else f"{name} (inherited)"

@@ -14,12 +14,12 @@ from typing import Any
 import msgspec
 from aiohttp import hdrs, web
 
-from mesosctl.runtime.marathon.api.context import Context, answer, flag, number
-from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app
-from mesosctl.runtime.marathon.api.job_views import log_sources
-from mesosctl.runtime.marathon.api.jobs import known_job
+from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_query_flag, read_query_number
+from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error
+from mesosctl.runtime.marathon.api.job_views import list_log_sources
+from mesosctl.runtime.marathon.api.jobs import require_job
 from mesosctl.runtime.marathon.api.sandboxes import SandboxFile, open_file
-from mesosctl.runtime.marathon.core.history import task_places
+from mesosctl.runtime.marathon.core.history import list_task_places
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import TaskPlace
 from mesosctl.shared.marathon_model import ValidationError, Violation, absolute
@@ -43,8 +43,10 @@ class Logs:
         return [web.get("/v2/logs", self.read), web.get("/v2/logs/sources", self.sources)]
 
     async def sources(self, request: web.Request) -> web.Response:
-        sources = _sources(self._context.marathon, _app_id(request))
-        return answer(request, {"sources": [_view(place, ended) for place, ended in sources.items()]})
+        sources = _list_sources(self._context.marathon, _read_app_id(request))
+        return make_json_response(
+            request, {"sources": [_render_source(place, ended) for place, ended in sources.items()]}
+        )
 
     async def read(self, request: web.Request) -> web.Response:
         """Respond with a part of one task's stdout or stderr, as `?file=` chooses.
@@ -56,15 +58,15 @@ class Logs:
         context, file_name = self._context, request.query.get("file", FILES[0])
         if file_name not in FILES:
             raise ValidationError(Violation("/file", f"must be one of {', '.join(FILES)}"))
-        offset, tail_lines = number(request, "offset", 0), number(request, "tail", -1)
-        length = min(number(request, "length", _DEFAULT_BYTES if tail_lines < 0 else MAX_BYTES), MAX_BYTES)
+        offset, tail_lines = read_query_number(request, "offset", 0), read_query_number(request, "tail", -1)
+        length = min(read_query_number(request, "length", _DEFAULT_BYTES if tail_lines < 0 else MAX_BYTES), MAX_BYTES)
         if tail_lines >= 0 and "offset" in request.query:
             raise ValidationError(Violation("/tail", "cannot be combined with offset"))
-        with_executor = flag(request, "executor", default=True)
+        with_executor = read_query_flag(request, "executor", default=True)
         if tail_lines < 0 and not with_executor:
             raise ValidationError(Violation("/executor", "can be false only with tail"))
 
-        place, ended = _chosen(context.marathon, request)
+        place, ended = _select_source(context.marathon, request)
         if context.master is None or context.archive.framework_id is None:
             raise ApiError(503, "Marathon is not connected to a master, through which it reads logs")
         login = request.headers.get(hdrs.AUTHORIZATION)
@@ -78,7 +80,7 @@ class Logs:
                 offset, size, data = 0, 0, b""
             elif tail_lines >= 0:
                 lines_to_read = tail_lines if with_executor else max(tail_lines, SEARCHED_LINES)
-                size, data = file.size, await _tail(file, lines_to_read, length)
+                size, data = file.size, await _read_tail(file, lines_to_read, length)
                 offset = size - len(data)
             else:
                 size, offset = file.size, min(offset, file.size)
@@ -87,7 +89,7 @@ class Logs:
         # If the data end in the middle of a UTF-8 character, that character is left for the next request.
         text, decoded_bytes = codecs.utf_8_decode(data, "replace", ended and offset + len(data) == size)
         if not with_executor:
-            text = _last_own_lines(text, tail_lines)
+            text = _keep_last_task_lines(text, tail_lines)
         position = {
             "file": file_name,
             "offset": offset,
@@ -95,49 +97,49 @@ class Logs:
             "size": size,
             "data": text,
         }
-        return answer(request, _view(place, ended) | position)
+        return make_json_response(request, _render_source(place, ended) | position)
 
 
-def _app_id(request: web.Request) -> str:
+def _read_app_id(request: web.Request) -> str:
     if not request.query.get("id"):
         raise ValidationError(Violation("/id", "must be the id of an app or a pod"))
     return absolute(request.query["id"])
 
 
-def _sources(marathon: Marathon, app_id: str) -> dict[TaskPlace, bool]:
+def _list_sources(marathon: Marathon, app_id: str) -> dict[TaskPlace, bool]:
     """Return the tasks of an app, pod or job whose logs can be read. Each maps to whether it has ended.
 
     The current tasks come first, followed by the ended ones, newest first.
     """
     if app_id.startswith(_JOB):
-        return log_sources(marathon.jobs.state(known_job(marathon.jobs, app_id.removeprefix(_JOB)).id))
+        return list_log_sources(marathon.jobs.state(require_job(marathon.jobs, app_id.removeprefix(_JOB)).id))
     if app_id not in marathon.specs and app_id not in marathon.history.ids():
-        raise unknown_app(app_id)
+        raise make_unknown_app_error(app_id)
 
-    instances, history = marathon.instances(app_id), marathon.history.of(app_id)
+    instances, history = marathon.instances(app_id), marathon.history.get_history(app_id)
     sources = {
         place: task.condition.terminal
         for instance in instances
-        for place, task in zip(task_places(instance), instance.tasks, strict=False)
+        for place, task in zip(list_task_places(instance), instance.tasks, strict=False)
     }
 
-    def ended() -> Iterator[TaskPlace]:
+    def iter_ended_tasks() -> Iterator[TaskPlace]:
         yield from history.ended
         yield from (event.task for event in history.incidents if event.task)
-        yield from (series.task for series in map(marathon.crashes.of, instances) if series)
+        yield from (series.task for series in map(marathon.crashes.get_series, instances) if series)
 
-    for place in sorted(ended(), key=lambda place: place.staged_at, reverse=True):
+    for place in sorted(iter_ended_tasks(), key=lambda place: place.staged_at, reverse=True):
         sources.setdefault(place, True)
     return sources
 
 
-def _chosen(marathon: Marathon, request: web.Request) -> tuple[TaskPlace, bool]:
+def _select_source(marathon: Marathon, request: web.Request) -> tuple[TaskPlace, bool]:
     """Return the first source that matches `?instance=` and `?container=`, and whether its task has ended.
 
     `?instance=` may also be the id of a task. Raise a 404 error if nothing matches.
     """
-    app_id, instance, container = _app_id(request), request.query.get("instance"), request.query.get("container")
-    for place, ended in _sources(marathon, app_id).items():
+    app_id, instance, container = _read_app_id(request), request.query.get("instance"), request.query.get("container")
+    for place, ended in _list_sources(marathon, app_id).items():
         if instance in (None, place.instance, place.task_id) and container in (None, place.container):
             return place, ended
 
@@ -147,17 +149,17 @@ def _chosen(marathon: Marathon, request: web.Request) -> tuple[TaskPlace, bool]:
     raise ApiError(404, f"'{app_id}' has no running or recently ended instance{selection}")
 
 
-def _view(place: TaskPlace, ended: bool) -> dict[str, Any]:
+def _render_source(place: TaskPlace, ended: bool) -> dict[str, Any]:
     return {**msgspec.to_builtins(place), "ended": ended}
 
 
-def _last_own_lines(text: str, count: int) -> str:
+def _keep_last_task_lines(text: str, count: int) -> str:
     """Return the last `count` lines of the text, leaving out those that the executor wrote."""
     lines = own_lines(text.removesuffix("\n").split("\n")) if text and count else []
     return "".join(f"{line}\n" for line in lines[-count:])
 
 
-async def _tail(file: SandboxFile, lines: int, max_bytes: int) -> bytes:
+async def _read_tail(file: SandboxFile, lines: int, max_bytes: int) -> bytes:
     """Return the last lines of a file, but no more than `max_bytes`."""
     earliest = max(0, file.size - max_bytes)
     start, step, data = file.size, _LINE_BYTES * lines, b""

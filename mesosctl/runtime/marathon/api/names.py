@@ -18,8 +18,8 @@ import msgspec
 from aiohttp import web
 
 from mesosctl.runtime.background import keep_running
-from mesosctl.runtime.marathon.api.context import Context, answer
-from mesosctl.runtime.marathon.api.rights import limited_login
+from mesosctl.runtime.marathon.api.context import Context, make_json_response
+from mesosctl.runtime.marathon.api.rights import get_non_admin_login
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.shared.marathon_model import App, Group, RunSpec, absolute
@@ -67,7 +67,7 @@ class NameTable:
         self._epoch, self._serial = secrets.token_hex(8), 0
         self._apps: dict[str, tuple[int, NamedApp | None]] = {}
         """For each app, the serial number of its last change and its names, which are None if it was removed."""
-        self._head = NamesAnswer("", {}, complete=True, blank=True, master=None, marathon=None)
+        self._header = NamesAnswer("", {}, complete=True, blank=True, master=None, marathon=None)
         self._answers: dict[int, bytes] = {}
         """The encoded responses for the current state, by the serial number that the client has."""
 
@@ -84,18 +84,18 @@ class NameTable:
             # Forget the removed apps, so that the table does not grow forever. The altered header makes sure that this
             # counts as a change.
             self._epoch, self._apps = secrets.token_hex(8), {}
-            self._head = msgspec.structs.replace(header, digest="differs")
+            self._header = msgspec.structs.replace(header, digest="differs")
 
         known = self._apps
         changed = [id for id in known.keys() | apps.keys() if id not in known or known[id][1] != apps.get(id)]
-        if not changed and header == self._head:
+        if not changed and header == self._header:
             return False
 
-        self._serial, self._head, self._answers = self._serial + 1, header, {}
+        self._serial, self._header, self._answers = self._serial + 1, header, {}
         known |= {id: (self._serial, apps.get(id)) for id in changed}
         return True
 
-    def since(self, digest: str) -> bytes:
+    def encode_changes_since(self, digest: str) -> bytes:
         """Return the JSON response with the apps that have changed since the state that `digest` identifies.
 
         Removed apps are sent as null. If the digest is not one of this table's, the response has all existing apps and
@@ -113,7 +113,7 @@ class NameTable:
                 for id, (changed_at, app) in self._apps.items()
                 if changed_at > serial and (app is not None or serial >= 0)
             }
-            document = msgspec.structs.replace(self._head, digest=self.digest, apps=apps, complete=serial < 0)
+            document = msgspec.structs.replace(self._header, digest=self.digest, apps=apps, complete=serial < 0)
             self._answers[serial] = _encode(document)
         return self._answers[serial]
 
@@ -138,40 +138,40 @@ class NameRoutes:
         With `?after=DIGEST`, respond with the changes since that digest instead, after waiting up to `WAIT_SECONDS` for
         one. Only admins and the hosts' controllers can poll in this way.
         """
-        marathon, login, after = self._context.marathon, limited_login(request), request.query.get("after")
+        marathon, login, after = self._context.marathon, get_non_admin_login(request), request.query.get("after")
         if after is None or (login and login.kind != "names"):
             only = absolute(request.query["id"]) if "id" in request.query else None
-            return answer(request, {"apps": self.apps(only), "attached": marathon.has_names})
+            return make_json_response(request, {"apps": self.compute_app_names(only), "attached": marathon.has_names})
 
         marathon.note_names()
         if self._watching is None or self._watching.done():
-            self._refresh()
-            self._watching = keep_running(self._watch)
+            self._refresh_table()
+            self._watching = keep_running(self._keep_table_current)
 
         if after == self._table.digest:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(WAIT_SECONDS):
                     await self._changed.wait()
-        return web.Response(body=self._table.since(after), content_type="application/json")
+        return web.Response(body=self._table.encode_changes_since(after), content_type="application/json")
 
-    async def _watch(self) -> None:
+    async def _keep_table_current(self) -> None:
         """Refresh the table after each relevant event, and periodically, while this Marathon leads and hosts poll."""
         context = self._context
         while context.core and context.core.has_names:
             subscription = context.bus.subscribe(_EVENTS, light=True)
             try:
                 began = time.monotonic()
-                self._refresh()
+                self._refresh_table()
                 # A large cluster has many events and a slow refresh, so the pause below grows with this time.
                 took = time.monotonic() - began
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(_RECHECK_SECONDS if context.core.deployments else WAIT_SECONDS):
                         await subscription.next()
             finally:
-                context.bus.leave(subscription)
+                context.bus.unsubscribe(subscription)
             await asyncio.sleep(max(_PAUSE_SECONDS, 4 * took))
 
-    def _refresh(self) -> None:
+    def _refresh_table(self) -> None:
         """Recompute the table, and wake up the waiting requests if it has changed."""
         context = self._context
         master_url, (host, _, port) = context.master and context.master.url, context.leadership.own.rpartition(":")
@@ -184,21 +184,21 @@ class NameRoutes:
             marathon=(host.strip("[]"), int(port)) if int(port) else None,
         )
 
-        if self._table.update(self.apps(), header):
+        if self._table.update(self.compute_app_names(), header):
             self._changed.set()
             self._changed = asyncio.Event()
 
-    def apps(self, only: str | None = None) -> dict[str, NamedApp]:
+    def compute_app_names(self, only: str | None = None) -> dict[str, NamedApp]:
         """Return the DNS names, tasks and VIPs of each app and pod, or only of the one with the id `only`."""
         marathon = self._context.marathon
         if self._lost[0] is not marathon.root:
             self._lost = (marathon.root, lost_names(marathon.specs.values()))
 
         specs = (spec for spec in marathon.specs.values() if only in (None, spec.id))
-        return {spec.id: _named(marathon, spec, self._lost[1].get(spec.id, {})) for spec in specs}
+        return {spec.id: _build_named_app(marathon, spec, self._lost[1].get(spec.id, {})) for spec in specs}
 
 
-def _named(marathon: Marathon, spec: RunSpec, lost_to: dict[str, str]) -> NamedApp:
+def _build_named_app(marathon: Marathon, spec: RunSpec, lost_to: dict[str, str]) -> NamedApp:
     """Return the DNS names, tasks and VIPs of one app or pod, with the problems that keep any from being served.
 
     `lost_to` has the names that it does not get because of a conflict, each with the app that gets the name.
@@ -212,9 +212,9 @@ def _named(marathon: Marathon, spec: RunSpec, lost_to: dict[str, str]) -> NamedA
         (vip.name, vip.port): VipRoute(
             vip.name,
             vip.port,
-            _is_checked(spec, vip.port_index),
+            _has_health_check(spec, vip.port_index),
             spec.instances,
-            tuple(_upstreams(marathon, staying, vip.name, vip.port)),
+            tuple(_find_upstreams(marathon, staying, vip.name, vip.port)),
         )
         for vip in labels
         if f"{vip.name}.{VIP_DOMAIN}" not in lost_to
@@ -222,13 +222,13 @@ def _named(marathon: Marathon, spec: RunSpec, lost_to: dict[str, str]) -> NamedA
 
     return NamedApp(
         tuple(name for name in names_of(spec) if f"{name}.{DOMAIN}" not in lost_to),
-        tuple(map(_task, marathon.instances_in_dns(spec.id))),
+        tuple(map(_build_named_task, marathon.instances_in_dns(spec.id))),
         tuple(vips.values()),
         (*problems, *(f"{name} is not served: it belongs to {holder}" for name, holder in lost_to.items())),
     )
 
 
-def _is_checked(spec: RunSpec, index: int) -> bool:
+def _has_health_check(spec: RunSpec, index: int) -> bool:
     """Return whether the app has a health check that connects to the port with this index."""
     checks = spec.healthChecks if isinstance(spec, App) else ()
     return any(
@@ -236,28 +236,30 @@ def _is_checked(spec: RunSpec, index: int) -> bool:
     )
 
 
-def _host(instance: Instance) -> str:
+def _get_agent_address(instance: Instance) -> str:
     assert instance.agent
     return instance.agent.address or instance.agent.host
 
 
-def _host_ports(instance: Instance) -> list[int | None]:
+def _list_host_ports(instance: Instance) -> list[int | None]:
     return [port for task in instance.tasks for port in task.ports]
 
 
-def _task(instance: Instance) -> NamedTask:
+def _build_named_task(instance: Instance) -> NamedTask:
     """Return the name, address and host ports with which an instance appears in DNS."""
     assert instance.agent
     ports = tuple(
         TaskPort(number, protocol, label(port.name or "") or None)
-        for port, number in zip(ports_of(instance.app), _host_ports(instance), strict=False)
+        for port, number in zip(ports_of(instance.app), _list_host_ports(instance), strict=False)
         for protocol in ("tcp", "udp")
         if number and protocol in port.protocol
     )
-    return NamedTask(task_name(instance.app_id, instance.task_id, instance.agent.id), _host(instance), ports)
+    return NamedTask(
+        task_name(instance.app_id, instance.task_id, instance.agent.id), _get_agent_address(instance), ports
+    )
 
 
-def _upstreams(marathon: Marathon, instances: list[Instance], name: str, port: int) -> Iterator[Upstream]:
+def _find_upstreams(marathon: Marathon, instances: list[Instance], name: str, port: int) -> Iterator[Upstream]:
     """Yield the tasks to which the VIP with this name and port sends connections.
 
     Each instance is judged by the labels of its own version of the app, because an upgrade may move the VIP to another
@@ -265,19 +267,19 @@ def _upstreams(marathon: Marathon, instances: list[Instance], name: str, port: i
     """
     for instance in instances:
         for vip in vip_labels(instance.app)[0]:
-            if (vip.name, vip.port) != (name, port) or not (address := _address(instance, vip.port_index)):
+            if (vip.name, vip.port) != (name, port) or not (address := _find_port_address(instance, vip.port_index)):
                 continue
             if state := marathon.upstream_state(instance):
                 yield Upstream(instance.task_id, *address, state)
 
 
-def _address(instance: Instance, index: int) -> tuple[str, int] | None:
+def _find_port_address(instance: Instance, index: int) -> tuple[str, int] | None:
     """Return the address and the port number at which the instance's port with this index is reached, or None.
 
     That is the agent's address and the host port. Without a host port, it is the container's own address and port.
     """
-    if host_port := next(iter(_host_ports(instance)[index:]), None):
-        return _host(instance), host_port
+    if host_port := next(iter(_list_host_ports(instance)[index:]), None):
+        return _get_agent_address(instance), host_port
     container_port = getattr(ports_of(instance.app)[index], "containerPort", None)
     return (
         (instance.task.addresses[0], container_port)

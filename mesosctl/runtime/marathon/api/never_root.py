@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.marathon.api.rights import privileges_for
+from mesosctl.runtime.marathon.api.rights import find_forbidden_privileges
 from mesosctl.runtime.marathon.api.unprivileged import can_be_kept_from_root
 from mesosctl.runtime.marathon.task_users import TaskUsers
 from mesosctl.shared.logins import LoginEntry
@@ -19,7 +19,7 @@ from mesosctl.shared.marathon_model.group import put_all, touched
 from mesosctl.shared.marathon_model.own_labels import NEVER_ROOT
 
 
-def with_never_root(old: Group, new: Group, login: LoginEntry | None, users: TaskUsers) -> Group:
+def apply_never_root_marks(old: Group, new: Group, login: LoginEntry | None, users: TaskUsers) -> Group:
     """Return the new tree of groups, with the mark set or cleared on each app whose configuration changes.
 
     `login` is the user who makes the change, or None for an admin.
@@ -55,7 +55,7 @@ def _needs_mark(before: RunSpec | None, after: App, login: LoginEntry | None, us
 
     # Mark the app only if that makes a difference to the privileges that it would give this user.
     unmarked, marked = _with_mark(after, is_never_root=False), _with_mark(after, is_never_root=True)
-    return privileges_for(login, unmarked, users) != privileges_for(login, marked, users)
+    return find_forbidden_privileges(login, unmarked, users) != find_forbidden_privileges(login, marked, users)
 
 
 def _with_mark(app: App, *, is_never_root: bool) -> App:

@@ -14,12 +14,12 @@ from collections.abc import Iterator
 
 from aiohttp import hdrs, web
 
-from mesosctl.runtime.marathon.api.context import Context, answer
-from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app
+from mesosctl.runtime.marathon.api.context import Context, make_json_response
+from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error
 from mesosctl.runtime.marathon.api.names import NameRoutes
-from mesosctl.runtime.marathon.api.real_use import measure
-from mesosctl.runtime.marathon.api.task_warnings import task_warnings
-from mesosctl.runtime.marathon.core.history import task_places
+from mesosctl.runtime.marathon.api.real_use import measure_instances
+from mesosctl.runtime.marathon.api.task_warnings import list_task_warnings
+from mesosctl.runtime.marathon.core.history import list_task_places
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.reservation_fit import recorded_volumes
 from mesosctl.shared.marathon_model import Pod, RunSpec, ValidationError, Violation, absolute, secret_sources
@@ -43,54 +43,54 @@ class OverviewRoutes:
 
     async def show(self, request: web.Request) -> web.Response:
         """Respond with the app's diagnosis, DNS names, VIPs and volumes, and its warnings without duplicates."""
-        marathon, spec = self._context.marathon, _requested_spec(self._context, request)
-        named_app = self._names.apps(spec.id)[spec.id] if marathon.has_names else NamedApp()
+        marathon, spec = self._context.marathon, _get_requested_spec(self._context, request)
+        named_app = self._names.compute_app_names(spec.id)[spec.id] if marathon.has_names else NamedApp()
 
         warnings = (
-            *_label_warnings(marathon, spec),
-            *marathon.serving.warnings(spec),
+            *_list_label_warnings(marathon, spec),
+            *marathon.serving.find_warnings(spec),
             *(AppWarning(code=WarningCode.NAME, message=problem) for problem in named_app.problems),
-            *_old_secrets(marathon, spec),
-            *_rolled_back_secrets(marathon, spec),
-            *task_warnings(marathon, spec),
+            *_warn_of_old_secrets(marathon, spec),
+            *_warn_of_rolled_back_secrets(marathon, spec),
+            *list_task_warnings(marathon, spec),
         )
 
         overview = AppOverview(
-            diagnosis=marathon.diagnosis(spec),
+            diagnosis=marathon.diagnose(spec),
             names=tuple(f"{name}.{DOMAIN}" for name in named_app.names),
             vips=tuple(f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in named_app.vips),
-            volumes=tuple(_volumes(marathon, spec)),
+            volumes=tuple(_list_volumes(marathon, spec)),
             warnings=tuple(dict.fromkeys(warnings)),
         )
-        return answer(request, overview)
+        return make_json_response(request, overview)
 
     async def ports(self, request: web.Request) -> web.Response:
-        spec = _requested_spec(self._context, request)
-        return answer(request, ports.PortList(self._context.marathon.ports.of(spec)))
+        spec = _get_requested_spec(self._context, request)
+        return make_json_response(request, ports.PortList(self._context.marathon.ports.list_ports(spec)))
 
     async def usage(self, request: web.Request) -> web.Response:
         """Respond with the CPU, memory and disk that each instance uses, as its agent measures them now."""
-        context, spec = self._context, _requested_spec(self._context, request)
+        context, spec = self._context, _get_requested_spec(self._context, request)
         if context.master is None or context.archive.framework_id is None:
             raise ApiError(503, "Marathon is not connected to a master, through which it asks the agents")
 
-        places = [place for instance in context.marathon.instances(spec.id) for place in task_places(instance)]
+        places = [place for instance in context.marathon.instances(spec.id) for place in list_task_places(instance)]
         login = request.headers.get(hdrs.AUTHORIZATION)
-        usage_by_instance = await measure(context.master, login, context.archive.framework_id, places)
-        return answer(request, {"instances": usage_by_instance})
+        usage_by_instance = await measure_instances(context.master, login, context.archive.framework_id, places)
+        return make_json_response(request, {"instances": usage_by_instance})
 
 
-def _requested_spec(context: Context, request: web.Request) -> RunSpec:
+def _get_requested_spec(context: Context, request: web.Request) -> RunSpec:
     """Return the app or pod of `?id=`. Raise ValidationError if the id is missing, and ApiError if it is unknown."""
     if not request.query.get("id"):
         raise ValidationError(Violation("/id", "must be the id of an app or a pod"))
     id = absolute(request.query["id"])
     if id not in context.marathon.specs:
-        raise unknown_app(id)
+        raise make_unknown_app_error(id)
     return context.marathon.specs[id]
 
 
-def _label_warnings(marathon: Marathon, spec: RunSpec) -> list[AppWarning]:
+def _list_label_warnings(marathon: Marathon, spec: RunSpec) -> list[AppWarning]:
     """Return a warning for each problem in the labels that configure the ingress.
 
     There are none if the cluster has no ingress, because the labels may then be meant for another load balancer, which
@@ -113,12 +113,12 @@ def _label_warnings(marathon: Marathon, spec: RunSpec) -> list[AppWarning]:
     return [AppWarning(code=WarningCode.INGRESS_LABEL, message=message) for message in messages]
 
 
-def _old_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
+def _warn_of_old_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
     """Yield a warning for each secret that has changed since some of the running instances were launched."""
     instance_counts: Counter[str] = Counter()
     for instance in marathon.instances(spec.id):
         if instance.task and not marathon.is_leaving(instance):
-            instance_counts.update(marathon.secrets.old_values(instance.app, instance.task.staged_at))
+            instance_counts.update(marathon.secrets.list_outdated_names(instance.app, instance.task.staged_at))
 
     for name, count in sorted(instance_counts.items()):
         subject = "1 instance still runs" if count == 1 else f"{count} instances still run"
@@ -126,7 +126,7 @@ def _old_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
         yield AppWarning(code=WarningCode.OLD_SECRET, message=message, fix="restart it to use the new value")
 
 
-def _rolled_back_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
+def _warn_of_rolled_back_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
     """Yield a warning for each of the app's secrets that was rolled back to an earlier value.
 
     Whoever set the newer value may not know of the rollback, and may already have revoked the earlier value.
@@ -138,7 +138,7 @@ def _rolled_back_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarni
             yield AppWarning(code=WarningCode.SECRET_ROLLED_BACK, message=message, fix=fix)
 
 
-def _volumes(marathon: Marathon, spec: RunSpec) -> Iterator[InstanceVolume]:
+def _list_volumes(marathon: Marathon, spec: RunSpec) -> Iterator[InstanceVolume]:
     for instance in marathon.instances(spec.id):
         if not (instance.reservation and instance.agent):
             continue

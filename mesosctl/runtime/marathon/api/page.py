@@ -18,20 +18,23 @@ CONSOLE = "/api-console"
 
 def routes() -> list[web.RouteDef]:
     return [
-        *(web.get(path, _redirect("ui/")) for path in ("/", PATH)),
+        *(web.get(path, _make_redirect_handler("ui/")) for path in ("/", PATH)),
         *page_routes("marathon", PATH),
-        *(web.get(path, _redirect("api-console/")) for path in ("/help", CONSOLE, f"{CONSOLE}/index.html")),
+        *(
+            web.get(path, _make_redirect_handler("api-console/"))
+            for path in ("/help", CONSOLE, f"{CONSOLE}/index.html")
+        ),
         *page_routes("api", CONSOLE),
     ]
 
 
-def _redirect(to: str) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
+def _make_redirect_handler(to: str) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
     """Return a handler that redirects to the path `to` below Marathon's root.
 
     The redirect is relative, so it also works behind a proxy that adds a prefix to the path.
     """
 
-    async def go(request: web.Request) -> web.StreamResponse:
+    async def redirect(request: web.Request) -> web.StreamResponse:
         raise web.HTTPFound("../" * (request.path.count("/") - 1) + to)
 
-    return go
+    return redirect

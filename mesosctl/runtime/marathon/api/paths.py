@@ -35,7 +35,7 @@ class Route(NamedTuple):
     parameters: Mapping[str, str]
 
 
-def routes_below(
+def make_routes_below(
     path: str, patterns: Sequence[tuple[str, Handlers]], first: str = APP, exists: Exists | None = None
 ) -> list[web.RouteDef]:
     """Return the aiohttp routes that dispatch `path`, and everything below it, to the handlers in `patterns`.
@@ -48,21 +48,21 @@ def routes_below(
     pattern that captures an existing id is preferred. If there is none, a GET request goes to a pattern that has a GET
     handler, so that the response is 404 and not 405.
     """
-    handle = _Below(path, patterns, first, exists).handle
+    handle = _PatternDispatcher(path, patterns, first, exists).handle
     return [web.route(method, pattern, handle) for pattern in (path, path + "/{path:.*}") for method in _METHODS]
 
 
-def route_of(request: web.Request) -> Route | None:
+def find_route(request: web.Request) -> Route | None:
     """Return the route that will handle a request, or None if there is none."""
     match = request.match_info
-    if dispatcher := _below(match.route):
+    if dispatcher := _find_dispatcher(match.route):
         return dispatcher.route(request)
     if match.route.resource is None:
         return None
-    return Route(f"{_method(request.method)} {match.route.resource.canonical}", match)
+    return Route(f"{_normalize_method(request.method)} {match.route.resource.canonical}", match)
 
 
-class _Below:
+class _PatternDispatcher:
     """The handler for all paths below one prefix. It passes each request to the handler of the matching pattern."""
 
     def __init__(self, path: str, patterns: Sequence[tuple[str, Handlers]], first: str, exists: Exists | None) -> None:
@@ -72,22 +72,24 @@ class _Below:
         self._first = first
 
     async def handle(self, request: web.Request) -> web.StreamResponse:
-        match, handlers = self._match(request)
+        match, handlers = self._match_request(request)
         if match is None:
             raise web.HTTPNotFound
-        handler = handlers.get(_method(request.method))
+        handler = handlers.get(_normalize_method(request.method))
         if handler is None:
             raise web.HTTPMethodNotAllowed(request.method, [*handlers, *(["HEAD"] if "GET" in handlers else [])])
         return await handler(request, *match.groups())
 
     def route(self, request: web.Request) -> Route | None:
         """Return the route that the request will take, or None if no pattern or no method matches."""
-        (match, handlers), method = self._match(request), _method(request.method)
+        (match, handlers), method = self._match_request(request), _normalize_method(request.method)
         if match is None or method not in handlers:
             return None
-        return Route(self._name(method, match.re.pattern), {self._first: match[1]} if match.groups() else {})
+        return Route(
+            self._format_route_name(method, match.re.pattern), {self._first: match[1]} if match.groups() else {}
+        )
 
-    def _match(self, request: web.Request) -> tuple[re.Match[str] | None, Handlers]:
+    def _match_request(self, request: web.Request) -> tuple[re.Match[str] | None, Handlers]:
         """Return the best match for the request's path and the handlers of its pattern, or `(None, {})`.
 
         The result is stored in the request, so that it is handled by the same route that it was authorized for, even if
@@ -97,30 +99,32 @@ class _Below:
             rest = absolute(request.match_info.get("path", ""))
             tried = ((re.fullmatch(pattern, rest, re.DOTALL), handlers) for pattern, handlers in self._patterns)
             matches = [(match, handlers) for match, handlers in tried if match]
-            request[_MATCH] = min(matches, key=lambda candidate: self._rank(request, *candidate), default=(None, {}))
+            request[_MATCH] = min(
+                matches, key=lambda candidate: self._rank_match(request, *candidate), default=(None, {})
+            )
         match, handlers = request[_MATCH]
         return match, handlers
 
-    def _rank(self, request: web.Request, match: re.Match[str], handlers: Handlers) -> tuple[bool, bool]:
+    def _rank_match(self, request: web.Request, match: re.Match[str], handlers: Handlers) -> tuple[bool, bool]:
         """Return a sort key, in which a match loses first if its id does not exist, and then if it cannot serve a
         GET.
         """
         if self._exists is None or not match.groups():
             return False, False
-        return not self._exists(match[1]), _method(request.method) == "GET" and "GET" not in handlers
+        return not self._exists(match[1]), _normalize_method(request.method) == "GET" and "GET" not in handlers
 
-    def _name(self, method: str, pattern: str) -> str:
+    def _format_route_name(self, method: str, pattern: str) -> str:
         """Turn a pattern into the name of its route, by replacing each captured group with a placeholder."""
         pattern = pattern.replace("/?", "")
         rest = re.sub(r"\(.*?\)", "{name}", re.sub(r"\(.*?\)", f"/{{{self._first}}}", pattern, count=1))
         return f"{method} {self._path}{rest.rstrip('/')}"
 
 
-def _below(route: web.AbstractRoute) -> _Below | None:
+def _find_dispatcher(route: web.AbstractRoute) -> _PatternDispatcher | None:
     """Return the dispatcher that handles an aiohttp route, or None if it is an ordinary route."""
     owner = getattr(route.handler, "__self__", None)
-    return owner if isinstance(owner, _Below) else None
+    return owner if isinstance(owner, _PatternDispatcher) else None
 
 
-def _method(method: str) -> str:
+def _normalize_method(method: str) -> str:
     return "GET" if method == "HEAD" else method

@@ -15,7 +15,7 @@ import msgspec
 
 from mesosctl.runtime.http.pieces import later_if_many
 from mesosctl.runtime.marathon.core.marathon import Marathon
-from mesosctl.runtime.marathon.core.offer_matching import demands
+from mesosctl.runtime.marathon.core.offer_matching import list_demands
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance, InstanceTask
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import Pod, config_version, pod_json, seconds, version_text
@@ -30,7 +30,7 @@ _STAGING = frozenset({Condition.PROVISIONED, Condition.STAGING, Condition.STARTI
 PATH = "/v2/pods"
 
 
-def pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Json:
+def render_pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Json:
     """Return the status of a pod, with that of its instances. `failure` is the last failure of one of its tasks.
 
     The pod is STABLE if it has exactly the desired number of instances, and all are stable and up to date. If there are
@@ -38,7 +38,7 @@ def pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Json:
     """
     instances = marathon.instances(pod.id)
     is_stable_and_current = [
-        _state(marathon, instance) == "STABLE" and config_version(instance.app) == config_version(pod)
+        _derive_instance_state(marathon, instance) == "STABLE" and config_version(instance.app) == config_version(pod)
         for instance in instances
     ]
 
@@ -48,27 +48,27 @@ def pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Json:
         "status": "STABLE"
         if sum(is_stable_and_current) >= pod.instances and len(is_stable_and_current) == pod.instances
         else "DEGRADED",
-        "instances": later_if_many(partial(instance_status, marathon), instances),
-        "terminationHistory": [_termination(failure)] if failure else [],
-        "diagnosis": marathon.diagnosis(pod),
+        "instances": later_if_many(partial(render_instance_status, marathon), instances),
+        "terminationHistory": [_render_termination(failure)] if failure else [],
+        "diagnosis": marathon.diagnose(pod),
     }
 
     last_changed = max([seconds(pod.version), *(instance.since for instance in instances)])
-    return {**view, **_times(last_changed), "lastChanged": version_text(last_changed)}
+    return {**view, **_render_timestamps(last_changed), "lastChanged": version_text(last_changed)}
 
 
-def instance_status(marathon: Marathon, instance: Instance) -> Json:
+def render_instance_status(marathon: Marathon, instance: Instance) -> Json:
     """Return the status of one instance of a pod: its state, containers, agent, networks and volumes."""
     pod = instance.app
     assert isinstance(pod, Pod)
     view: Json = {
         "id": instance.id,
-        "status": _state(marathon, instance),
+        "status": _derive_instance_state(marathon, instance),
         "conditions": [],
         "specReference": f"{PATH}{pod.id}::versions/{pod.version}",
-        "resources": _resources(pod),
+        "resources": _sum_resources(pod),
         "containers": [
-            _container(container, task)
+            _render_container(container, task)
             for task in instance.tasks
             for container in pod.containers
             if container.name == task.container
@@ -84,17 +84,17 @@ def instance_status(marathon: Marathon, instance: Instance) -> Json:
         if instance.agent.zone is not None:
             view["agentZone"] = instance.agent.zone
 
-    if networks := _networks(instance.tasks):
+    if networks := _render_networks(instance.tasks):
         view["networks"] = networks
     if volumes := instance.reservation.volumes if instance.reservation else ():
         view["localVolumes"] = [{"name": volume.path, "persistenceId": volume.id} for volume in volumes]
-    if message := next((text for task in instance.tasks if (text := _message(task))), None):
+    if message := next((text for task in instance.tasks if (text := _get_status_message(task))), None):
         view["message"] = message
 
-    return {**view, **_times(instance.since), "lastChanged": version_text(instance.since)}
+    return {**view, **_render_timestamps(instance.since), "lastChanged": version_text(instance.since)}
 
 
-def killed_instance(marathon: Marathon, instance: Instance) -> Json:
+def render_killed_instance(marathon: Marathon, instance: Instance) -> Json:
     """Return the JSON with which the API confirms that an instance is killed.
 
     It has the instance's status, as Marathon's documentation promises. It also has the fields that Marathon 1.5 really
@@ -102,32 +102,32 @@ def killed_instance(marathon: Marathon, instance: Instance) -> Json:
     """
     agent, pod = instance.agent, instance.app
     start_times = [task.started_at for task in instance.tasks if task.started_at is not None]
-    state: Json = {"condition": _named(instance.condition), "since": version_text(instance.since)}
+    state: Json = {"condition": _render_condition(instance.condition), "since": version_text(instance.since)}
     if start_times:
         state["activeSince"] = version_text(min(start_times))
 
     view: Json = {
         "instanceId": {"idString": instance.id},
         "agentInfo": {"host": agent.host, "agentId": agent.id, "attributes": []} if agent else {},
-        "tasksMap": {task.id: _killed_task(instance, task) for task in instance.tasks},
+        "tasksMap": {task.id: _render_killed_task(instance, task) for task in instance.tasks},
         "runSpecVersion": pod.version,
         "state": state,
     }
     if pod.unreachableStrategy != "disabled":
         view["unreachableStrategy"] = msgspec.to_builtins(pod.unreachableStrategy)
-    return instance_status(marathon, instance) | view
+    return render_instance_status(marathon, instance) | view
 
 
-def _named(condition: Condition) -> Json:
+def _render_condition(condition: Condition) -> Json:
     """Return a condition in the form in which Marathon 1.5 writes it."""
     return {"str": "created" if condition is Condition.PROVISIONED else condition.value.lower()}
 
 
-def _killed_task(instance: Instance, task: InstanceTask) -> Json:
+def _render_killed_task(instance: Instance, task: InstanceTask) -> Json:
     addresses = [{"ipAddress": ip, "protocol": "IPv6" if ":" in ip else "IPv4"} for ip in task.addresses]
     status: Json = {
         "stagedAt": version_text(task.staged_at),
-        "condition": _named(task.condition),
+        "condition": _render_condition(task.condition),
         "networkInfo": {
             "hostName": instance.agent.host if instance.agent else "",
             "hostPorts": list(task.host_ports),
@@ -139,7 +139,7 @@ def _killed_task(instance: Instance, task: InstanceTask) -> Json:
     return {"taskId": task.id, "runSpecVersion": instance.app.version, "status": status}
 
 
-def _state(marathon: Marathon, instance: Instance) -> str:
+def _derive_instance_state(marathon: Marathon, instance: Instance) -> str:
     """Return the state of a pod's instance: TERMINAL, PENDING, STAGING, DEGRADED or STABLE."""
     if instance.goal is not Goal.RUNNING or instance.condition is Condition.KILLING:
         return "TERMINAL"
@@ -152,7 +152,7 @@ def _state(marathon: Marathon, instance: Instance) -> str:
     return "STABLE" if not instance.app.checked or marathon.healthy(instance) else "DEGRADED"
 
 
-def _container(container: PodContainer, task: InstanceTask) -> Json:
+def _render_container(container: PodContainer, task: InstanceTask) -> Json:
     """Return the status of one container, from its definition and its task: state, endpoints, health and resources."""
     healthy = task.status.healthy if task.status else None
     endpoints = []
@@ -173,30 +173,32 @@ def _container(container: PodContainer, task: InstanceTask) -> Json:
     }
     if container.healthCheck is not None and healthy is not None:
         condition = {"name": "healthy", "value": str(healthy).lower(), "reason": "health-reported-by-mesos"}
-        view["conditions"] = [{**condition, "lastChanged": _told(task), "lastUpdated": _told(task)}]
+        view["conditions"] = [
+            {**condition, "lastChanged": _format_status_time(task), "lastUpdated": _format_status_time(task)}
+        ]
 
-    view["resources"] = {name: _number(float(getattr(container.resources, name))) for name in _RESOURCES}
-    if message := _message(task):
+    view["resources"] = {name: _round_amount(float(getattr(container.resources, name))) for name in _RESOURCES}
+    if message := _get_status_message(task):
         view["message"] = message
     if task.condition.terminal:
-        view["termination"] = {"message": _message(task) or ""}
-    return {**view, **_times(task.since), "lastChanged": version_text(task.since)}
+        view["termination"] = {"message": _get_status_message(task) or ""}
+    return {**view, **_render_timestamps(task.since), "lastChanged": version_text(task.since)}
 
 
-def _message(task: InstanceTask) -> str | None:
+def _get_status_message(task: InstanceTask) -> str | None:
     """Return the message in the task's latest status, unless the task is running. Return None if there is none."""
     if task.status is None or task.status.state is TaskState.TASK_RUNNING:
         return None
     return task.status.message or None
 
 
-def _told(task: InstanceTask) -> str:
+def _format_status_time(task: InstanceTask) -> str:
     """Return the time of the task's latest status update, or else the time when its condition last changed."""
     at = task.status.timestamp if task.status else None
     return version_text(task.since if at is None else at)
 
 
-def _networks(tasks: Sequence[InstanceTask]) -> list[Json]:
+def _render_networks(tasks: Sequence[InstanceTask]) -> list[Json]:
     """Return the networks that the tasks are attached to, each with their distinct IP addresses."""
     networks: dict[str | None, list[str]] = {}
     for task in tasks:
@@ -212,18 +214,18 @@ def _networks(tasks: Sequence[InstanceTask]) -> list[Json]:
     ]
 
 
-def _resources(pod: Pod) -> Json:
-    needed = demands(pod)
-    return {name: _number(sum(float(getattr(resources, name)) for resources in needed)) for name in _RESOURCES}
+def _sum_resources(pod: Pod) -> Json:
+    needed = list_demands(pod)
+    return {name: _round_amount(sum(float(getattr(resources, name)) for resources in needed)) for name in _RESOURCES}
 
 
-def _number(value: float) -> float:
+def _round_amount(value: float) -> float:
     """Round to three decimals. A whole number becomes an int, so that its JSON has no decimal point."""
     rounded = round(value, 3)
     return int(rounded) if rounded.is_integer() else rounded
 
 
-def _termination(failure: Json) -> Json:
+def _render_termination(failure: Json) -> Json:
     return {
         "instanceID": failure["taskId"].rsplit(".", 2)[0],
         "terminatedAt": failure["timestamp"],
@@ -231,5 +233,5 @@ def _termination(failure: Json) -> Json:
     }
 
 
-def _times(since: float) -> Json:
+def _render_timestamps(since: float) -> Json:
     return {"statusSince": version_text(since), "lastUpdated": version_text(time.time())}

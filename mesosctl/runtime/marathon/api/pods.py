@@ -17,17 +17,17 @@ from mesosctl.runtime.http.pieces import Later
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import (
     Context,
-    announce,
-    answer,
-    answer_in_pieces,
-    body,
-    definition,
-    flag,
-    long_answer,
+    add_deployment_headers,
+    make_json_response,
+    make_response_in_pieces,
+    make_shared_response,
+    read_definition,
+    read_json_body,
+    read_query_flag,
 )
 from mesosctl.runtime.marathon.api.errors import ApiError
-from mesosctl.runtime.marathon.api.paths import routes_below
-from mesosctl.runtime.marathon.api.pod_views import PATH, killed_instance, pod_status
+from mesosctl.runtime.marathon.api.paths import make_routes_below
+from mesosctl.runtime.marathon.api.pod_views import PATH, render_killed_instance, render_pod_status
 from mesosctl.runtime.marathon.core.structs import Deployment, Instance
 from mesosctl.shared.marathon_model import (
     InvalidJson,
@@ -48,7 +48,7 @@ class Pods:
         self._context = context
 
     def routes(self) -> list[web.RouteDef]:
-        return routes_below(
+        return make_routes_below(
             PATH,
             [
                 ("/", {"GET": self.list, "POST": self.create}),
@@ -65,99 +65,101 @@ class Pods:
     # Reading.
 
     async def list(self, request: web.Request) -> web.Response:
-        return await long_answer(self._context, request, lambda: Later(pod_json, self._all()))
+        return await make_shared_response(self._context, request, lambda: Later(pod_json, self._list_pods()))
 
     async def show(self, request: web.Request, id: str) -> web.Response:
-        return answer(request, pod_json(self._pod(id)))
+        return make_json_response(request, pod_json(self._get_pod(id)))
 
     async def status_of_all(self, request: web.Request) -> web.Response:
-        return await long_answer(self._context, request, lambda: Later(self._status, self._all()))
+        return await make_shared_response(self._context, request, lambda: Later(self._render_status, self._list_pods()))
 
     async def status(self, request: web.Request, id: str) -> web.Response:
-        return await answer_in_pieces(request, self._status(self._pod(id)))
+        return await make_response_in_pieces(request, self._render_status(self._get_pod(id)))
 
     async def versions(self, request: web.Request, id: str) -> web.Response:
-        self._pod(id)  # raises a 404 error for an unknown pod
-        return answer(request, self._context.archive.pod_versions(id))
+        self._get_pod(id)  # raises a 404 error for an unknown pod
+        return make_json_response(request, self._context.archive.pod_versions(id))
 
     async def version(self, request: web.Request, id: str, version: str) -> web.Response:
         pod = self._context.archive.pod_at(id, version)
         if pod is None:
             raise ApiError(404, f"Pod '{id}' does not exist in version '{version}'")
-        return answer(request, pod_json(pod))
+        return make_json_response(request, pod_json(pod))
 
     # Changing.
 
     async def create(self, request: web.Request) -> web.Response:
-        raw = await definition(request, "pod")
+        raw = await read_definition(request, "pod")
         edit = Edit("pod", id_of(raw), raw, Presence.NEW)
-        return self._answer(request, await self._deploy(request, edit, "pod_created_event"), edit.id, 201)
+        return self._respond_with_pod(request, await self._deploy(request, edit, "pod_created_event"), edit.id, 201)
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
         """Replace the definition of an existing pod. If the body has an id, it must be the one in the URL."""
-        raw = await definition(request, "pod")
+        raw = await read_definition(request, "pod")
         raw_with_id = {"id": id} | raw if isinstance(raw, dict) else raw
         if id_of(raw_with_id) not in (id, ""):
             raise ValidationError(Violation("/id", f"must be {id}, as in the URL"))
 
         deployment = await self._deploy(request, Edit("pod", id, raw_with_id, Presence.EXISTING), "pod_updated_event")
-        return self._answer(request, deployment, id, 200)
+        return self._respond_with_pod(request, deployment, id, 200)
 
     async def delete(self, request: web.Request, id: str) -> web.Response:
-        self._pod(id)  # raises a 404 error for an unknown pod
+        self._get_pod(id)  # raises a 404 error for an unknown pod
         deployment = await self._deploy(request, Edit("removal", id), "pod_deleted_event")
-        return announce(empty_response(202), deployment, f"/v2/deployments/{deployment.id}")
+        return add_deployment_headers(empty_response(202), deployment, f"/v2/deployments/{deployment.id}")
 
     async def kill_many(self, request: web.Request, id: str) -> web.Response:
         """Kill the pod's instances whose ids are in the request's body, a JSON array."""
-        ids = await body(request)
+        ids = await read_json_body(request)
         if not isinstance(ids, list):
             raise InvalidJson(Violation("/", "error.expected.jsarray"))
         for index, instance_id in enumerate(ids):
             if not isinstance(instance_id, str):
                 raise InvalidJson(Violation(f"/({index})", "error.expected.jsstring"))
 
-        return answer(request, await self._kill(request, [self._instance(id, requested_id) for requested_id in ids]))
+        return make_json_response(
+            request, await self._kill(request, [self._get_instance(id, requested_id) for requested_id in ids])
+        )
 
     async def kill_one(self, request: web.Request, id: str, instance_id: str) -> web.Response:
-        (killed,) = await self._kill(request, [self._instance(id, instance_id)])
-        return answer(request, killed)
+        (killed,) = await self._kill(request, [self._get_instance(id, instance_id)])
+        return make_json_response(request, killed)
 
     async def _deploy(self, request: web.Request, edit: Edit, event: str) -> Deployment:
         """Deploy the edit, publish an event of the type `event`, and return the deployment."""
         deployment, _ = await TreeAdmission(self._context, request).deploy(edit)
-        self._context.bus.say(event, clientIp=request.remote or "", uri=request.path)
+        self._context.bus.publish_now(event, clientIp=request.remote or "", uri=request.path)
         return deployment
 
     async def _kill(self, request: web.Request, instances: Sequence[Instance]) -> Sequence[Json]:
         """Kill the instances, wait until that is stored, and return their JSON as it was before the kill."""
         marathon = self._context.marathon
-        views = [killed_instance(marathon, instance) for instance in instances]
-        TreeAdmission(self._context, request).kill(instances, wipe=flag(request, "wipe"))
+        views = [render_killed_instance(marathon, instance) for instance in instances]
+        TreeAdmission(self._context, request).kill(instances, wipe=read_query_flag(request, "wipe"))
         await self._context.writer.flush()
         return views
 
-    def _answer(self, request: web.Request, deployment: Deployment, id: str, status: int) -> web.Response:
+    def _respond_with_pod(self, request: web.Request, deployment: Deployment, id: str, status: int) -> web.Response:
         """Respond with the pod's definition as the deployment will leave it, and with the deployment's id in a
         header.
         """
         pod = find_pod(deployment.target, id)
         assert pod is not None
         location = f"{PATH}{id}" if status == 201 else None
-        return announce(answer(request, pod_json(pod), status), deployment, location)
+        return add_deployment_headers(make_json_response(request, pod_json(pod), status), deployment, location)
 
-    def _all(self) -> Sequence[Pod]:
+    def _list_pods(self) -> Sequence[Pod]:
         return [pod for _, pod in sorted(pods(self._context.marathon.root).items())]
 
-    def _pod(self, id: str) -> Pod:
+    def _get_pod(self, id: str) -> Pod:
         pod = find_pod(self._context.marathon.root, id)
         if pod is None:
-            raise _unknown(id)
+            raise _make_unknown_pod_error(id)
         return pod
 
-    def _instance(self, id: str, instance_id: str) -> Instance:
+    def _get_instance(self, id: str, instance_id: str) -> Instance:
         """Return an instance of the pod `id`. Raise a 404 error if the pod or the instance does not exist."""
-        self._pod(id)
+        self._get_pod(id)
         instance = next(
             (candidate for candidate in self._context.marathon.instances(id) if candidate.id == instance_id), None
         )
@@ -165,9 +167,9 @@ class Pods:
             raise ApiError(404, f"Instance '{instance_id}' does not exist")
         return instance
 
-    def _status(self, pod: Pod) -> Json:
-        return pod_status(self._context.marathon, pod, self._context.archive.failures.get(pod.id))
+    def _render_status(self, pod: Pod) -> Json:
+        return render_pod_status(self._context.marathon, pod, self._context.archive.failures.get(pod.id))
 
 
-def _unknown(id: str) -> ApiError:
+def _make_unknown_pod_error(id: str) -> ApiError:
     return ApiError(404, f"Pod '{id}' does not exist")

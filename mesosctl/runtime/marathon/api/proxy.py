@@ -19,23 +19,23 @@ from aiohttp.typedefs import Handler, Middleware
 from multidict import CIMultiDict
 from yarl import URL
 
-from mesosctl.runtime.http.audit import leave_to_other
+from mesosctl.runtime.http.audit import skip_audit
 from mesosctl.runtime.http.browsers import FORWARDED_HOST
 from mesosctl.runtime.http.routing import route_path
-from mesosctl.runtime.marathon.api.authentication import CLIENT, voucher
+from mesosctl.runtime.marathon.api.authentication import CLIENT, get_signed_client_address
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.events import PATH as EVENTS
 from mesosctl.runtime.marathon.leader import MarathonLeadership
 from mesosctl.runtime.tls import Client
-from mesosctl.runtime.tls_choice import TlsChoice, scheme_of
+from mesosctl.runtime.tls_choice import TlsChoice, choose_scheme
 
 log = logging.getLogger(__name__)
 
 LEADER = "X-Marathon-Leader"
 VIA = "X-Marathon-Via"
 _FORWARDED_FOR = "X-Forwarded-For"
-_OWN = ("/ping", "/metrics", "/logging", "/v2/plugins", "/v2/schemas", "/ui", "/help", "/api-console")
-_CONNECTION = frozenset(
+_LOCAL_PATHS = ("/ping", "/metrics", "/logging", "/v2/plugins", "/v2/schemas", "/ui", "/help", "/api-console")
+_HOP_BY_HOP_HEADERS = frozenset(
     {"connection", "content-length", "host", "keep-alive", "te", "trailer", "transfer-encoding", "upgrade"}
 )
 """The headers that belong to a single connection, and are therefore not forwarded."""
@@ -73,11 +73,11 @@ class Proxy:
         self._is_mixed = tls is not None and tls.downgrades
         """Whether TLS is optional, so that the leader's scheme may differ from this Marathon's."""
         self._tls = TlsChoice(tls)
-        self._agreed: tuple[str, Client | None] | None = None
+        self._negotiated_tls: tuple[str, Client | None] | None = None
         """The leader that was contacted last, and the TLS settings for it (None for plain HTTP)."""
         self._waiting: dict[asyncio.Timeout, str] = {}
         """The forwarded requests that have no response yet: the timeout that aborts each one, and its leader."""
-        leadership.follow = self._follow
+        leadership.follow = self._on_leader_change
 
     async def __aenter__(self) -> Self:
         self._session = aiohttp.ClientSession(
@@ -99,14 +99,14 @@ class Proxy:
         """
 
         @web.middleware
-        async def lead(request: web.Request, handler: Handler) -> web.StreamResponse:
+        async def handle_or_forward(request: web.Request, handler: Handler) -> web.StreamResponse:
             leadership = self._leadership
             path = route_path(request)
-            is_local_path = path == "/" or path.startswith(_OWN)
+            is_local_path = path == "/" or path.startswith(_LOCAL_PATHS)
 
             while True:
                 if not is_local_path:
-                    await self._settle()
+                    await self._wait_for_leader()
                 if is_local_path or leadership.serves:
                     response = await handler(request)
                     if leadership.ready and not response.prepared:
@@ -115,19 +115,19 @@ class Proxy:
 
                 leader = leadership.leader or ""
                 try:
-                    return await self._send_while_it_leads(request, leader)
+                    return await self._forward_until_replaced(request, leader)
                 except _LeaderAbsentError:
                     # The leader has not seen the request, so it is safe to send it to a successor.
-                    if not await _soon(partial(self._is_replaced, leader)):
+                    if not await _wait_until(partial(self._is_replaced, leader)):
                         raise ApiError(502, "Connection to leader refused.") from None
                 except TimeoutError:
                     # The leader was replaced. Only reads are repeated, because it may already have made a change.
                     if request.method not in ("GET", "HEAD"):
                         raise ApiError(504, "Connection to leader timed out.") from None
 
-        return lead
+        return handle_or_forward
 
-    async def _send_while_it_leads(self, request: web.Request, leader: str) -> web.StreamResponse:
+    async def _forward_until_replaced(self, request: web.Request, leader: str) -> web.StreamResponse:
         """Forward the request, and raise TimeoutError as soon as another Marathon becomes the leader.
 
         A leader that hangs would never respond.
@@ -136,44 +136,44 @@ class Proxy:
         self._waiting[timeout] = leader
         try:
             async with timeout:
-                return await self._send_on(request, leader)
+                return await self._forward_request(request, leader)
         finally:
             del self._waiting[timeout]
 
-    def _follow(self) -> None:
+    def _on_leader_change(self) -> None:
         """Forget the negotiated TLS settings, and abort the requests that are waiting for a former leader."""
-        self._agreed = None
+        self._negotiated_tls = None
         current_leader = self._leadership.leader
         for timeout, leader in self._waiting.items():
             if current_leader not in (None, leader) and not timeout.expired():
                 timeout.reschedule(0)
 
-    async def _settle(self) -> None:
+    async def _wait_for_leader(self) -> None:
         """Wait until this Marathon or another one leads. Raise a 503 error if none does within `WAIT_SECONDS`."""
         leadership = self._leadership
-        if not await _soon(lambda: leadership.serves or leadership.leader not in (None, leadership.own)):
+        if not await _wait_until(lambda: leadership.serves or leadership.leader not in (None, leadership.own)):
             raise ApiError(503, "Could not determine the current leader")
 
     def _is_replaced(self, leader: str) -> bool:
         return self._leadership.leader != leader
 
-    async def _send_on(self, request: web.Request, leader: str) -> web.StreamResponse:
+    async def _forward_request(self, request: web.Request, leader: str) -> web.StreamResponse:
         """Send the request to the leader, and return its response. A request for the event stream is redirected.
 
         Raise _LeaderAbsentError if no connection can be made, and ApiError for any other failure.
         """
         if route_path(request) == EVENTS:
-            scheme = await self._scheme_of(leader, request) if self._is_mixed else self._scheme
+            scheme = await self._detect_leader_scheme(leader, request) if self._is_mixed else self._scheme
             return web.Response(status=302, headers={hdrs.LOCATION: f"{scheme}://{leader}{request.raw_path}"})
 
         if self._via in request.headers.getall(VIA, []):
             raise ApiError(502, "Detected proxying loop.")
 
-        headers = CIMultiDict((k, v) for k, v in request.headers.items() if k.lower() not in _CONNECTION)
+        headers = CIMultiDict((k, v) for k, v in request.headers.items() if k.lower() not in _HOP_BY_HOP_HEADERS)
         headers.add(VIA, self._via)
         # The leader compares the `Origin` header with the host that the client asked for.
         headers.add(FORWARDED_HOST, request.headers.get(hdrs.HOST, ""))
-        headers[CLIENT] = voucher(request)
+        headers[CLIENT] = get_signed_client_address(request)
         forwarded_for = [*request.headers.getall(_FORWARDED_FOR, []), request.remote or ""]
         headers[_FORWARDED_FOR] = ",".join(address for address in forwarded_for if address)
 
@@ -181,7 +181,7 @@ class Proxy:
         if data is not None:
             headers.setdefault(hdrs.CONTENT_TYPE, "application/json")
 
-        tls = await self._agree(leader)
+        tls = await self._negotiate_tls(leader)
         url = URL(f"{'https' if tls else 'http'}://{leader}{request.raw_path}", encoded=True)
         try:
             async with self._session.request(
@@ -194,47 +194,47 @@ class Proxy:
                 ssl=tls.context if tls else True,
             ) as answer:
                 # The leader writes the audit line for this request.
-                leave_to_other(request)
-                return await self._copy(request, answer)
+                skip_audit(request)
+                return await self._copy_response(request, answer)
         except aiohttp.ServerTimeoutError:
             raise ApiError(504, "Connection to leader timed out.") from None
         except aiohttp.ClientConnectorError:
             raise _LeaderAbsentError from None
         except (aiohttp.ClientError, OSError) as error:
             log.warning("Cannot forward a request to the leader %s: %s", leader, error)
-            self._agreed = None
-            self._tls.failed()
+            self._negotiated_tls = None
+            self._tls.record_failure()
             raise ApiError(502, "Failed to successfully establish a connection to the leader.") from None
 
-    async def _agree(self, leader: str) -> Client | None:
+    async def _negotiate_tls(self, leader: str) -> Client | None:
         """Return the TLS settings for requests to the leader, or None for plain HTTP.
 
         The result is cached. Raise _LeaderAbsentError if the leader cannot be reached.
         """
-        if self._agreed is None or self._agreed[0] != leader:
+        if self._negotiated_tls is None or self._negotiated_tls[0] != leader:
             try:
-                self._agreed = leader, await self._tls.settings(*_host_and_port(leader))
+                self._negotiated_tls = leader, await self._tls.choose_settings(*_split_host_and_port(leader))
             except OSError:
                 raise _LeaderAbsentError from None
-        return self._agreed[1]
+        return self._negotiated_tls[1]
 
-    async def _scheme_of(self, leader: str, request: web.Request) -> str:
+    async def _detect_leader_scheme(self, leader: str, request: web.Request) -> str:
         """Return `http` or `https`, for redirecting this client to the leader. Raise _LeaderAbsentError if it is
         down.
         """
         try:
-            return await scheme_of(*_host_and_port(leader), secure=request.secure)
+            return await choose_scheme(*_split_host_and_port(leader), secure=request.secure)
         except OSError:
             raise _LeaderAbsentError from None
 
-    async def _copy(self, request: web.Request, answer: aiohttp.ClientResponse) -> web.Response:
+    async def _copy_response(self, request: web.Request, answer: aiohttp.ClientResponse) -> web.Response:
         """Return a copy of the leader's response for the client, without the hop-by-hop headers."""
         body = await answer.read()
         response = web.Response(status=answer.status, reason=answer.reason, body=body)
 
         response.headers.popall(hdrs.CONTENT_TYPE, None)
         for name, value in answer.headers.items():
-            if name.lower() not in _CONNECTION:
+            if name.lower() not in _HOP_BY_HOP_HEADERS:
                 response.headers.add(name, value)
         if request.method == "HEAD" and hdrs.CONTENT_LENGTH in answer.headers:
             response.headers[hdrs.CONTENT_LENGTH] = answer.headers[hdrs.CONTENT_LENGTH]
@@ -242,7 +242,7 @@ class Proxy:
         return response
 
 
-async def _soon(condition: Callable[[], bool]) -> bool:
+async def _wait_until(condition: Callable[[], bool]) -> bool:
     """Wait up to `WAIT_SECONDS` for the condition to become true, and return whether it did."""
     seconds_left = WAIT_SECONDS
     while not condition():
@@ -253,6 +253,6 @@ async def _soon(condition: Callable[[], bool]) -> bool:
     return True
 
 
-def _host_and_port(address: str) -> tuple[str, int]:
+def _split_host_and_port(address: str) -> tuple[str, int]:
     host, _, port = address.rpartition(":")
     return host.strip("[]"), int(port)

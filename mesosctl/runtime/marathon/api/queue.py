@@ -14,7 +14,7 @@ from aiohttp import web
 
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.pieces import Later
-from mesosctl.runtime.marathon.api.context import Context, long_answer
+from mesosctl.runtime.marathon.api.context import Context, make_shared_response
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.rights import require_own
 from mesosctl.runtime.marathon.core.structs import QueueItem, UnusedOffer
@@ -39,14 +39,14 @@ class Queue:
         def view() -> object:
             marathon = self._context.marathon
 
-            def diagnosed(item: QueueItem) -> Json:
+            def render_with_diagnosis(item: QueueItem) -> Json:
                 # The diagnosis is only sent on request, because marathon-python fails on a field that it does not know.
-                diagnosis = {"diagnosis": marathon.diagnosis(item.app)} if "diagnosis" in embed else {}
-                return _view(item, "lastUnusedOffers" in embed) | diagnosis
+                diagnosis = {"diagnosis": marathon.diagnose(item.app)} if "diagnosis" in embed else {}
+                return _render_item(item, "lastUnusedOffers" in embed) | diagnosis
 
-            return {"queue": Later(diagnosed, marathon.queue())}
+            return {"queue": Later(render_with_diagnosis, marathon.queue())}
 
-        return await long_answer(self._context, request, view)
+        return await make_shared_response(self._context, request, view)
 
     async def reset(self, request: web.Request) -> web.Response:
         """Handle `DELETE /v2/queue/{id}/delay`, which resets the backoff delay of an app in the queue."""
@@ -64,14 +64,14 @@ class Queue:
         return empty_response(204)
 
 
-def _view(item: QueueItem, with_offers: bool) -> Json:
+def _render_item(item: QueueItem, with_offers: bool) -> Json:
     """Return the JSON of one queue item: the app, the number of waiting instances, the delay, and the offers seen."""
     delay_left = max(0.0, item.delayed_until - time.time())
     summary: Json = {
         "processedOffersCount": item.processed,
         "unusedOffersCount": item.unused,
-        "rejectSummaryLastOffers": _reasons(item.reject_last_offers),
-        "rejectSummaryLaunchAttempt": _reasons(item.reject_launch_attempt),
+        "rejectSummaryLastOffers": _render_reject_summary(item.reject_last_offers),
+        "rejectSummaryLaunchAttempt": _render_reject_summary(item.reject_launch_attempt),
     }
     if item.last_unused_at is not None:
         summary["lastUnusedOfferAt"] = version_text(item.last_unused_at)
@@ -79,44 +79,47 @@ def _view(item: QueueItem, with_offers: bool) -> Json:
         summary["lastUsedOfferAt"] = version_text(item.last_used_at)
 
     view = {
-        **_definition(item.app),
+        **_render_definition(item.app),
         "count": item.count,
         "delay": {"timeLeftSeconds": int(delay_left), "overdue": delay_left <= 0},
         "since": version_text(item.since),
         "processedOffersSummary": summary,
     }
     if with_offers:
-        view["lastUnusedOffers"] = [_unused(unused) for unused in item.last_unused_offers]
+        view["lastUnusedOffers"] = [_render_unused_offer(unused) for unused in item.last_unused_offers]
     return view
 
 
-def _definition(spec: RunSpec) -> Json:
+def _render_definition(spec: RunSpec) -> Json:
     return {"pod": pod_json(spec)} if isinstance(spec, Pod) else {"app": app_json(spec)}
 
 
-def _reasons(summary: Mapping[str, tuple[int, int]]) -> list[Json]:
+def _render_reject_summary(summary: Mapping[str, tuple[int, int]]) -> list[Json]:
     return [
         {"reason": reason, "declined": declined, "processed": processed}
         for reason, (declined, processed) in summary.items()
     ]
 
 
-def _unused(unused: UnusedOffer) -> Json:
+def _render_unused_offer(unused: UnusedOffer) -> Json:
     offer: Offer = unused.offer
     return {
         "offer": {
             "id": offer.id.value,
             "hostname": offer.hostname,
             "agentId": offer.agent_id.value,
-            "resources": [{**_named(resource), "role": resource.role or "*"} for resource in offer.resources],
-            "attributes": [_named(attribute) for attribute in offer.attributes],
+            "resources": [
+                {**_render_resource_or_attribute(resource), "role": resource.role or "*"}
+                for resource in offer.resources
+            ],
+            "attributes": [_render_resource_or_attribute(attribute) for attribute in offer.attributes],
         },
         "reason": list(unused.reasons),
         "timestamp": version_text(unused.at),
     }
 
 
-def _named(item: Resource | Attribute) -> Json:
+def _render_resource_or_attribute(item: Resource | Attribute) -> Json:
     view: Json = {"name": item.name}
     if item.scalar:
         view["scalar"] = item.scalar.value

@@ -13,7 +13,7 @@ import msgspec
 from aiohttp import hdrs
 
 from mesosctl.runtime.marathon.api.errors import ApiError
-from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster, executor_ids
+from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster, list_possible_executor_ids
 from mesosctl.runtime.marathon.core.structs import TaskPlace
 from mesosctl.shared.marathon_model.answers.status import InstanceUse
 
@@ -38,7 +38,7 @@ class _AgentUse(msgspec.Struct):
     containers: tuple[_ContainerUse, ...] = ()
 
 
-async def measure(
+async def measure_instances(
     master: LeadingMaster, login: str | None, framework_id: str, places: Sequence[TaskPlace]
 ) -> dict[str, InstanceUse]:
     """Return what the instances of these tasks use, by instance id.
@@ -50,7 +50,7 @@ async def measure(
     if not agent_ids:
         return {}
 
-    agents = await _ask(master, login, agent_ids)
+    agents = await _fetch_agent_usage(master, login, agent_ids)
     by_executor = {
         (agent_id, container.executor_id): container
         for agent_id, agent in agents.items()
@@ -61,12 +61,14 @@ async def measure(
     return {
         place.instance: InstanceUse(cpus=used.cpus, mem_bytes=used.mem_bytes, disk_bytes=used.disk_bytes)
         for place in places
-        for executor_id in executor_ids(place)
+        for executor_id in list_possible_executor_ids(place)
         if (used := by_executor.get((place.agent_id, executor_id)))
     }
 
 
-async def _ask(master: LeadingMaster, login: str | None, agent_ids: Sequence[str]) -> dict[str, _AgentUse | None]:
+async def _fetch_agent_usage(
+    master: LeadingMaster, login: str | None, agent_ids: Sequence[str]
+) -> dict[str, _AgentUse | None]:
     """Ask the master what the containers on these agents use. An agent that did not respond maps to None."""
     url = master.url.with_path("/page/agents/usage").with_query([("agent_id", id) for id in agent_ids])
     headers = {hdrs.AUTHORIZATION: login} if login else {}

@@ -15,15 +15,15 @@ import msgspec
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from mesosctl.runtime.hidden_values import ValueKind, visible
+from mesosctl.runtime.hidden_values import ValueKind, mask_value
 from mesosctl.runtime.http.answers import body_response
-from mesosctl.runtime.marathon.api.rights import limited_login
+from mesosctl.runtime.marathon.api.rights import get_non_admin_login
 from mesosctl.shared.logins import LoginEntry
 from mesosctl.shared.marathon_model.job import job_path
 
-_PROGRAMS = ("names", "ingress")
+_CONTROLLER_KINDS = ("names", "ingress")
 """The kinds of account that the hosts' controllers use. Each can read only its own route, and needs it unredacted."""
-_OWNERS = ("appId", "runSpecId", "id")
+_OWNER_FIELDS = ("appId", "runSpecId", "id")
 """Fields that tell which app an object belongs to."""
 _LONG_BYTES = 2**16
 
@@ -32,10 +32,10 @@ _LONG_BYTES = 2**16
 async def redact_answers(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Call the handler, and redact its response if that is JSON and the caller is not an admin."""
     response = await handler(request)
-    login = limited_login(request)
+    login = get_non_admin_login(request)
     if not login or not isinstance(response, web.Response) or not response.body:
         return response
-    if response.content_type != "application/json" or login.kind in _PROGRAMS:
+    if response.content_type != "application/json" or login.kind in _CONTROLLER_KINDS:
         return response
 
     body = response.body if isinstance(response.body, bytes | bytearray) else response.body.decode().encode()
@@ -43,7 +43,7 @@ async def redact_answers(request: web.Request, handler: Handler) -> web.StreamRe
         body = await asyncio.to_thread(gzip.decompress, body)
 
     redacted_response = body_response(
-        request, await redacted(bytes(body), login), response.content_type, response.status
+        request, await redact_json(bytes(body), login), response.content_type, response.status
     )
     for name, value in response.headers.items():
         if name != hdrs.CONTENT_LENGTH:
@@ -51,47 +51,47 @@ async def redact_answers(request: web.Request, handler: Handler) -> web.StreamRe
     return redacted_response
 
 
-async def redacted(json: bytes, login: LoginEntry) -> bytes:
+async def redact_json(json: bytes, login: LoginEntry) -> bytes:
     """Return the encoded JSON as this user may see it. A large document is processed in another thread."""
 
     def work() -> bytes:
-        return msgspec.json.encode(_visible(msgspec.json.decode(json), login, is_own=False))
+        return msgspec.json.encode(_redact_value(msgspec.json.decode(json), login, is_own=False))
 
     return work() if len(json) < _LONG_BYTES else await asyncio.to_thread(work)
 
 
-def _visible(value: Any, login: LoginEntry, *, is_own: bool) -> Any:
+def _redact_value(value: Any, login: LoginEntry, *, is_own: bool) -> Any:
     """Return a copy of a decoded JSON value, with what this user may not see replaced by asterisks.
 
     `is_own` says whether the value belongs to an app or a job that the user may change. An object that names an app or
     a job decides this anew for everything inside it.
     """
     if isinstance(value, list):
-        return [_visible(item, login, is_own=is_own) for item in value]
+        return [_redact_value(item, login, is_own=is_own) for item in value]
     if not isinstance(value, dict):
-        return visible(ValueKind.TEXT, value) if isinstance(value, str) and not is_own else value
+        return mask_value(ValueKind.TEXT, value) if isinstance(value, str) and not is_own else value
 
-    owner = next((id for name in _OWNERS if isinstance(id := value.get(name), str) and id.startswith("/")), None)
+    owner = next((id for name in _OWNER_FIELDS if isinstance(id := value.get(name), str) and id.startswith("/")), None)
     # An object with `run` is a job, whose id is not a path.
     if isinstance(value.get("run"), dict) and isinstance(value.get("id"), str):
         owner = job_path(value["id"])
     if owner:
         is_own = login.kind == "deploy" and login.covers(owner)
 
-    shown = {name: _visible(item, login, is_own=is_own) for name, item in value.items()}
-    return shown if is_own else shown | _hidden_fields(shown)
+    shown = {name: _redact_value(item, login, is_own=is_own) for name, item in value.items()}
+    return shown if is_own else shown | _mask_sensitive_fields(shown)
 
 
-def _hidden_fields(part: dict[str, Any]) -> dict[str, Any]:
+def _mask_sensitive_fields(part: dict[str, Any]) -> dict[str, Any]:
     """Return masked replacements for the object's environment variables, parameters and password, if it has any."""
     hidden: dict[str, Any] = {}
     for name in ("env", "environment"):
         if isinstance(variables := part.get(name), dict):
-            hidden[name] = {key: _unless_reference(ValueKind.VARIABLE, value) for key, value in variables.items()}
+            hidden[name] = {key: _mask_unless_reference(ValueKind.VARIABLE, value) for key, value in variables.items()}
 
     if isinstance(parameters := part.get("parameters"), list):
         hidden["parameters"] = [
-            parameter | {"value": visible(ValueKind.PARAMETER, str(parameter["value"]))}
+            parameter | {"value": mask_value(ValueKind.PARAMETER, str(parameter["value"]))}
             if isinstance(parameter, dict) and "value" in parameter
             else parameter
             for parameter in parameters
@@ -99,10 +99,10 @@ def _hidden_fields(part: dict[str, Any]) -> dict[str, Any]:
 
     # These are the credentials for an image registry.
     if "principal" in part and "secret" in part:
-        hidden["secret"] = _unless_reference(ValueKind.PASSWORD, part["secret"])
+        hidden["secret"] = _mask_unless_reference(ValueKind.PASSWORD, part["secret"])
     return hidden
 
 
-def _unless_reference(kind: ValueKind, value: object) -> object:
+def _mask_unless_reference(kind: ValueKind, value: object) -> object:
     """Mask a string. Anything else is kept: an object in place of a value only refers to a secret by its name."""
-    return visible(kind, value) if isinstance(value, str) else value
+    return mask_value(kind, value) if isinstance(value, str) else value

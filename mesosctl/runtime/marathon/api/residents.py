@@ -12,8 +12,8 @@ from typing import Annotated, TypeVar
 import msgspec
 from aiohttp import web
 
-from mesosctl.runtime.marathon.api.context import Context, answer, body
-from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app
+from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_json_body
+from mesosctl.runtime.marathon.api.errors import ApiError, make_unknown_app_error
 from mesosctl.runtime.marathon.core.structs import Hold, Instance
 from mesosctl.shared.marathon_model import absolute
 from mesosctl.shared.marathon_model.answers.residents import LOST_PATH, PATH, LostVolumeList, ResidentList
@@ -97,108 +97,108 @@ class ResidentRoutes:
     async def list(self, request: web.Request) -> web.Response:
         """Respond with all resident instances, and with flags that tell clients which features this Marathon has."""
         residents = self._context.marathon.residents
-        views = ResidentList(tuple(map(residents.view, residents.all())), adds_on_host=True, starts_over=True)
+        views = ResidentList(tuple(map(residents.describe, residents.all())), adds_on_host=True, starts_over=True)
         # Clients delete data based on this list, so it must be stored first: the next leader has to agree with it.
         await self._context.writer.flush()
-        return answer(request, views)
+        return make_json_response(request, views)
 
     async def list_lost(self, request: web.Request) -> web.Response:
         """Respond with the apps that have lost volumes, and have not been filled with saved data since."""
-        return answer(request, LostVolumeList(tuple(self._context.marathon.residents.lost_volumes())))
+        return make_json_response(request, LostVolumeList(tuple(self._context.marathon.residents.lost_volumes())))
 
     async def add(self, request: web.Request) -> web.Response:
         """Give an app a new instance that is held, so that it gets volumes without running."""
-        call, marathon = await _call(request, _AddCall), self._context.marathon
+        call, marathon = await _read_call(request, _AddCall), self._context.marathon
         app = marathon.specs.get(absolute(call.app))
         if app is None:
-            raise unknown_app(call.app)
+            raise make_unknown_app_error(call.app)
         if not app.resident:
             raise ApiError(409, f"App '{app.id}' has no persistent volumes")
 
         instance_id = marathon.new_instance_id(app)
         marathon.residents.add(instance_id, app, Hold(call.reason, call.seconds, call.host))
-        return await self._stored(request, instance_id)
+        return await self._respond_when_stored(request, instance_id)
 
     async def hold(self, request: web.Request) -> web.Response:
         """Stop the instance and keep it stopped, for `seconds` if given. Repeating the request renews the hold."""
-        call, instance = await _call(request, _HoldCall), self._instance(request)
+        call, instance = await _read_call(request, _HoldCall), self._get_instance(request)
         self._context.marathon.residents.hold(instance, Hold(call.reason, call.seconds), call.incarnation)
-        return await self._stored(request, instance.id)
+        return await self._respond_when_stored(request, instance.id)
 
     async def release(self, request: web.Request) -> web.Response:
         """End the instance's hold. If a `reason` is given, a hold with a different reason stays."""
-        call, instance = await _call(request, _ReleaseCall), self._instance(request)
+        call, instance = await _read_call(request, _ReleaseCall), self._get_instance(request)
         self._context.marathon.residents.release(instance, call.reason)
-        return await self._stored(request, instance.id)
+        return await self._respond_when_stored(request, instance.id)
 
     async def rename(self, request: web.Request) -> web.Response:
         """Set the host name of a held instance."""
-        call, instance = await _call(request, _RenameCall), self._instance(request)
+        call, instance = await _read_call(request, _RenameCall), self._get_instance(request)
         self._context.marathon.residents.rename(instance, call.hostname)
-        return await self._stored(request, instance.id)
+        return await self._respond_when_stored(request, instance.id)
 
     async def move(self, request: web.Request) -> web.Response:
         """Begin a move, by reserving space for the instance's volumes on another agent."""
-        call, instance = await _call(request, _MoveCall), self._instance(request)
+        call, instance = await _read_call(request, _MoveCall), self._get_instance(request)
         self._context.marathon.residents.move(instance, call.host)
-        return await self._stored(request, instance.id)
+        return await self._respond_when_stored(request, instance.id)
 
     async def switch(self, request: web.Request) -> web.Response:
         """Make the instance use the copy of its volumes on the new agent, and end its hold."""
-        call, instance = await _call(request, _SwitchCall), self._instance(request)
+        call, instance = await _read_call(request, _SwitchCall), self._get_instance(request)
         self._context.marathon.residents.switch(instance, call.incarnation, call.agent_id)
-        return await self._stored(request, instance.id)
+        return await self._respond_when_stored(request, instance.id)
 
     async def finish(self, request: web.Request) -> web.Response:
         """Complete a move, by releasing the old volumes."""
-        instance = self._instance(request)
+        instance = self._get_instance(request)
         self._context.marathon.residents.finish(instance)
-        return await self._stored(request, instance.id)
+        return await self._respond_when_stored(request, instance.id)
 
     async def cancel(self, request: web.Request) -> web.Response:
         """Cancel a move, so that the instance stays with its old volumes."""
-        instance = self._instance(request)
+        instance = self._get_instance(request)
         self._context.marathon.residents.cancel(instance)
-        return await self._stored(request, instance.id)
+        return await self._respond_when_stored(request, instance.id)
 
     async def give_up(self, request: web.Request) -> web.Response:
         """Give up the instance's volumes on a lost host."""
-        call, instance = await _call(request, _GiveUpCall), self._instance(request)
+        call, instance = await _read_call(request, _GiveUpCall), self._get_instance(request)
         self._context.marathon.residents.give_up(instance, call.host)
-        return await self._stored(request, instance.id)
+        return await self._respond_when_stored(request, instance.id)
 
     async def start_over(self, request: web.Request) -> web.Response:
         """Give up the instance's volumes on a lost host, and hold it until a client has filled new ones."""
-        call, instance = await _call(request, _StartOverCall), self._instance(request)
+        call, instance = await _read_call(request, _StartOverCall), self._get_instance(request)
         self._context.marathon.residents.start_over(instance, call.host, Hold(call.reason))
-        return await self._stored(request, instance.id)
+        return await self._respond_when_stored(request, instance.id)
 
     async def filled(self, request: web.Request) -> web.Response:
         """Record that the instance's volumes have been filled with data, so that they no longer count as lost."""
-        instance = self._instance(request)
+        instance = self._get_instance(request)
         self._context.marathon.residents.note_filled(instance)
-        return await self._stored(request, instance.id)
+        return await self._respond_when_stored(request, instance.id)
 
-    def _instance(self, request: web.Request) -> Instance:
+    def _get_instance(self, request: web.Request) -> Instance:
         instance_id = request.match_info["instance"]
         instance = self._context.marathon.residents.get(instance_id)
         if instance is None:
             raise ApiError(404, f"No instance '{instance_id}' has persistent volumes")
         return instance
 
-    async def _stored(self, request: web.Request, instance_id: str) -> web.Response:
+    async def _respond_when_stored(self, request: web.Request, instance_id: str) -> web.Response:
         """Wait until the change is stored, and respond with the instance, or with 204 if it no longer exists."""
         marathon = self._context.marathon
         marathon.reconcile_soon()
         instance = marathon.residents.get(instance_id)
-        view = marathon.residents.view(instance) if instance else None
+        view = marathon.residents.describe(instance) if instance else None
         await self._context.writer.flush()
-        return answer(request, view) if view else web.Response(status=204)
+        return make_json_response(request, view) if view else web.Response(status=204)
 
 
-async def _call(request: web.Request, kind: type[Call]) -> Call:
+async def _read_call(request: web.Request, kind: type[Call]) -> Call:
     """Return the request's JSON body as a struct of the type `kind`. Raise a 400 error if it does not fit."""
     try:
-        return msgspec.convert(await body(request), kind)
+        return msgspec.convert(await read_json_body(request), kind)
     except msgspec.ValidationError as error:
         raise ApiError(400, "Invalid JSON", details=str(error)) from None

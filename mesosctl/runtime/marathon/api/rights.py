@@ -19,8 +19,8 @@ from msgspec.structs import replace
 from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.http.logins import login_of
 from mesosctl.runtime.marathon.api.errors import ApiError
-from mesosctl.runtime.marathon.api.paths import APP, route_of
-from mesosctl.runtime.marathon.api.unprivileged import lifted_memory, privileges
+from mesosctl.runtime.marathon.api.paths import APP, find_route
+from mesosctl.runtime.marathon.api.unprivileged import find_excessive_memory, find_privileged_fields
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.task_users import NOBODY, TaskUsers
 from mesosctl.shared.logins import LoginEntry
@@ -166,8 +166,8 @@ class ForbiddenChange(ModelError):
 @web.middleware
 async def authorize(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Refuse a request unless the caller's kind may use its route, and owns the app or job that it would change."""
-    if login := limited_login(request):
-        route = route_of(request)
+    if login := get_non_admin_login(request):
+        route = find_route(request)
         # Without a route, the request only gets a 404 or 405 response, which any reader may see.
         allowed_kinds = RIGHTS.get(route.name, ADMIN) if route else READ
         if login.kind not in allowed_kinds:
@@ -180,7 +180,7 @@ async def authorize(request: web.Request, handler: Handler) -> web.StreamRespons
     return await handler(request)
 
 
-def limited_login(request: web.Request) -> LoginEntry | None:
+def get_non_admin_login(request: web.Request) -> LoginEntry | None:
     """Return the caller's login if its rights are limited. Return None for an admin, or if nobody is logged in."""
     login = login_of(request)
     return login if login and login.kind != "admin" else None
@@ -194,7 +194,7 @@ def require_own(request: web.Request, ids: Collection[str]) -> None:
     if ids_not_in_path := [id for id in ids if not request.path.endswith(id) and f"{id}/" not in request.path]:
         describe(request, target=f"{request.path} ({', '.join(ids_not_in_path)})")
 
-    login = limited_login(request)
+    login = get_non_admin_login(request)
     if login and (foreign_ids := [id for id in ids if login.kind != "deploy" or not login.covers(id)]):
         own_groups = " or ".join(login.groups)
         raise ForbiddenChange(login, [Violation("/id", f"{id} is not in {own_groups}") for id in foreign_ids])
@@ -202,11 +202,11 @@ def require_own(request: web.Request, ids: Collection[str]) -> None:
 
 def require_own_secret(request: web.Request, name: str) -> None:
     """Raise ForbiddenChange unless the caller may set and remove this secret."""
-    if (login := limited_login(request)) and (violations := foreign_secrets(login, [("/name", name)])):
+    if (login := get_non_admin_login(request)) and (violations := find_foreign_secrets(login, [("/name", name)])):
         raise ForbiddenChange(login, violations)
 
 
-def foreign_secrets(login: LoginEntry, names: Iterable[tuple[str, str]]) -> list[Violation]:
+def find_foreign_secrets(login: LoginEntry, names: Iterable[tuple[str, str]]) -> list[Violation]:
     """Return a violation for each secret outside the login's groups. `names` has pairs of a field's path and a name."""
     own_groups = " or ".join(login.groups)
     return [
@@ -218,7 +218,7 @@ def foreign_secrets(login: LoginEntry, names: Iterable[tuple[str, str]]) -> list
 
 def require_override(request: web.Request, marathon: Marathon, ids: Collection[str]) -> None:
     """Raise ForbiddenChange if forcing a change of these apps would cancel a deployment of other groups' apps."""
-    if login := limited_login(request):
+    if login := get_non_admin_login(request):
         for deployment in (progress.deployment for progress in marathon.deployments):
             if not set(ids).isdisjoint(deployment.affected) and not all(map(login.covers, deployment.affected)):
                 raise ForbiddenChange(
@@ -233,26 +233,26 @@ def require_own_changes(request: web.Request, old: Group, new: Group) -> None:
     another group's app, and see from the response whether the guess was right.
     """
     require_own(request, touched(old, new))
-    if (login := limited_login(request)) and (groups := _foreign_groups(login, old, new)):
+    if (login := get_non_admin_login(request)) and (groups := _find_changed_foreign_groups(login, old, new)):
         require_own(request, groups)
 
 
 def require_unprivileged(request: web.Request, old: RunSpec | None, new: RunSpec, users: TaskUsers) -> None:
     """Raise ForbiddenChange if the new definition of an app or a pod would let a `deploy` user gain privileges."""
-    if (login := limited_login(request)) and (violations := _overreach(login, old, new, users)):
+    if (login := get_non_admin_login(request)) and (violations := _find_escalations(login, old, new, users)):
         raise ForbiddenChange(login, violations, new.id)
 
 
 def require_unprivileged_job(request: web.Request, old: JobSpec | None, new: JobSpec, users: TaskUsers) -> None:
     """Raise ForbiddenChange if the new definition of a job would let a `deploy` user gain privileges."""
-    login = limited_login(request)
-    if login and (violations := _overreach(login, job_app(old) if old else None, job_app(new), users)):
+    login = get_non_admin_login(request)
+    if login and (violations := _find_escalations(login, job_app(old) if old else None, job_app(new), users)):
         raise ForbiddenChange(login, in_job(new, violations), new.id)
 
 
 def require_own_vips(request: web.Request, old: RunSpec | None, new: RunSpec) -> None:
     """Raise ForbiddenChange if a definition gains a VIP (a virtual service address) outside the caller's groups."""
-    login = limited_login(request)
+    login = get_non_admin_login(request)
     if login and (foreign := list(foreign_vips(old, new, login.covers))):
         own_groups = " or ".join(login.groups)
         violations = [
@@ -266,29 +266,33 @@ def require_own_vips(request: web.Request, old: RunSpec | None, new: RunSpec) ->
         raise ForbiddenChange(login, violations, new.id)
 
 
-def _overreach(login: LoginEntry, old: RunSpec | None, new: RunSpec, users: TaskUsers) -> list[Violation]:
+def _find_escalations(login: LoginEntry, old: RunSpec | None, new: RunSpec, users: TaskUsers) -> list[Violation]:
     """Return a violation for each thing that the new definition would give this user beyond their rights.
 
     These are root on a host, memory without a limit, and the secrets of other groups, which a task could print.
     """
-    return [*privileges_for(login, new, users), *lifted_memory(old, new), *foreign_secrets(login, secret_sources(new))]
+    return [
+        *find_forbidden_privileges(login, new, users),
+        *find_excessive_memory(old, new),
+        *find_foreign_secrets(login, secret_sources(new)),
+    ]
 
 
-def privileges_for(login: LoginEntry, spec: RunSpec, users: TaskUsers) -> list[Violation]:
+def find_forbidden_privileges(login: LoginEntry, spec: RunSpec, users: TaskUsers) -> list[Violation]:
     """Return a violation for each field that could make this user root, or run a task under a forbidden account.
 
     If each group has its own Unix account, the tasks must use that one. Only a user who may change all groups may also
     use the accounts that groups share.
     """
-    default_account, group_account = users.default(spec.id), users.of_group(spec.id)
+    default_account, group_account = users.default(spec.id), users.find_group_account(spec.id)
     if group_account is None:
-        return privileges(spec, default_account)
-    return privileges(
+        return find_privileged_fields(spec, default_account)
+    return find_privileged_fields(
         spec, default_account, (group_account, users.shared, NOBODY) if login.covers("/") else (group_account,)
     )
 
 
-def _foreign_groups(login: LoginEntry, old: Group, new: Group) -> list[str]:
+def _find_changed_foreign_groups(login: LoginEntry, old: Group, new: Group) -> list[str]:
     """Return the groups outside the login's own that a change adds, removes, or gives other dependencies."""
     before, after = ({group.id: group.dependencies for group in walk(root)} for root in (old, new))
 

@@ -69,7 +69,7 @@ class SandboxFile(Protocol):
 
     size: int
 
-    async def measure(self) -> bool:
+    async def fetch_size(self) -> bool:
         """Ask for the file's size and store it in `size`. Return whether the file exists."""
 
     async def read(self, start: int, end: int) -> bytes: ...
@@ -85,8 +85,8 @@ class _FileThroughMaster:
         self._path = path
         self.size = 0
 
-    async def measure(self) -> bool:
-        body = await self._get("read", _SMALL_BYTES, {}, offset="-1")
+    async def fetch_size(self) -> bool:
+        body = await self._fetch("read", _SMALL_BYTES, {}, offset="-1")
         if body is not None:
             self.size = msgspec.json.decode(body, type=_Size).offset
         return body is not None
@@ -99,9 +99,9 @@ class _FileThroughMaster:
         """
         if start >= end:
             return b""
-        return await self._get("download", end - start, {hdrs.RANGE: f"bytes={start}-{end - 1}"}) or b""
+        return await self._fetch("download", end - start, {hdrs.RANGE: f"bytes={start}-{end - 1}"}) or b""
 
-    async def _get(self, action: str, max_bytes: int, headers: dict[str, str], **query: str) -> bytes | None:
+    async def _fetch(self, action: str, max_bytes: int, headers: dict[str, str], **query: str) -> bytes | None:
         """Call the agent's `/files/ACTION` through the master, and return up to `max_bytes` of the response.
 
         Return None if the file or the range does not exist. Raise ApiError for any other error status.
@@ -116,15 +116,15 @@ class _FileThroughMaster:
             ssl=master.tls.context if master.tls else True,
         ) as answer:
             if answer.status in (200, 206):
-                return await _at_most(answer, max_bytes)
-            reason = (await _at_most(answer, _SMALL_BYTES)).decode(errors="replace").strip()
+                return await _read_at_most(answer, max_bytes)
+            reason = (await _read_at_most(answer, _SMALL_BYTES)).decode(errors="replace").strip()
 
         # A 404 that mentions the agent's id means that the agent is unknown, and not that the file is missing.
         if answer.status == 404 and self._place.agent_id in reason:
-            raise _not_registered(host)
+            raise _make_unregistered_agent_error(host)
         if answer.status in (404, 416):
             return None
-        raise _failure(host, answer.status, reason)
+        raise _make_read_error(host, answer.status, reason)
 
 
 class _FileAtAgent:
@@ -141,8 +141,8 @@ class _FileAtAgent:
         self._path = path
         self.size = 0
 
-    async def measure(self) -> bool:
-        piece = await self._piece(0, 0)
+    async def fetch_size(self) -> bool:
+        piece = await self._fetch_piece(0, 0)
         if piece is not None:
             self.size = piece.size
         return piece is not None
@@ -153,13 +153,13 @@ class _FileAtAgent:
         """
         data = b""
         while (offset := start + len(data)) < end:
-            piece = await self._piece(offset, end - offset)
+            piece = await self._fetch_piece(offset, end - offset)
             if piece is None or not piece.data:
                 break
             data += piece.data[: end - offset]
         return data
 
-    async def _piece(self, offset: int, length: int) -> _Piece | None:
+    async def _fetch_piece(self, offset: int, length: int) -> _Piece | None:
         """Return the file's size and up to `length` bytes from `offset`, or None if the file does not exist."""
         try:
             async with self._session.post(
@@ -172,34 +172,36 @@ class _FileAtAgent:
             ) as answer:
                 if answer.status == 404:
                     return None
-                return msgspec.json.decode(await _json_body(answer, self._host), type=_ReadFile).read_file
+                return msgspec.json.decode(await _read_json_body(answer, self._host), type=_ReadFile).read_file
         except (aiohttp.ClientError, OSError, msgspec.DecodeError) as error:
-            raise _failure(self._host, 502, str(error) or "no answer in time") from None
+            raise _make_read_error(self._host, 502, str(error) or "no answer in time") from None
 
 
-async def _agent_of(session: aiohttp.ClientSession, master: LeadingMaster, place: TaskPlace) -> _ListedAgent:
+async def _look_up_agent(session: aiohttp.ClientSession, master: LeadingMaster, place: TaskPlace) -> _ListedAgent:
     """Ask the master for the address of the task's agent. Raise a 404 error if that agent is not registered."""
     url = master.url.with_path("/slaves").with_query(slave_id=place.agent_id)
     async with session.get(url, allow_redirects=False, ssl=master.tls.context if master.tls else True) as answer:
-        listed = msgspec.json.decode(await _json_body(answer, place.host), type=_Agents)
+        listed = msgspec.json.decode(await _read_json_body(answer, place.host), type=_Agents)
     for agent in listed.slaves:
         if agent.id == place.agent_id:
             return agent
-    raise _not_registered(place.host)
+    raise _make_unregistered_agent_error(place.host)
 
 
-async def _json_body(answer: aiohttp.ClientResponse, host: str) -> bytes:
+async def _read_json_body(answer: aiohttp.ClientResponse, host: str) -> bytes:
     """Return the still encoded body of a response. Raise ApiError unless its status is 200."""
     if answer.status != 200:
-        raise _failure(host, answer.status, (await _at_most(answer, _SMALL_BYTES)).decode(errors="replace").strip())
-    return await _at_most(answer, _JSON_BYTES)
+        raise _make_read_error(
+            host, answer.status, (await _read_at_most(answer, _SMALL_BYTES)).decode(errors="replace").strip()
+        )
+    return await _read_at_most(answer, _JSON_BYTES)
 
 
-def _not_registered(host: str) -> ApiError:
+def _make_unregistered_agent_error(host: str) -> ApiError:
     return ApiError(404, f"The log is on {host}, which is not registered with the master")
 
 
-def _failure(host: str, status: int, reason: str) -> ApiError:
+def _make_read_error(host: str, status: int, reason: str) -> ApiError:
     # Passing on a 401 would make the browser forget its credentials for Marathon.
     if status in (401, 403):
         return ApiError(403, f"Mesos does not let this login read the sandboxes on {host}")
@@ -219,15 +221,15 @@ async def open_file(
 
     try:
         async with aiohttp.ClientSession(timeout=_TIMEOUT, headers=headers, auto_decompress=False) as session:
-            agent = await _agent_of(session, master, place) if asks_agent else None
-            for sandbox in _sandboxes(place):
+            agent = await _look_up_agent(session, master, place) if asks_agent else None
+            for sandbox in _list_possible_sandboxes(place):
                 path = f"/frameworks/{framework_id}/executors/{sandbox}/{name}"
                 file: SandboxFile = (
                     _FileAtAgent(session, master, agent, path)
                     if agent
                     else _FileThroughMaster(session, master, place, path)
                 )
-                if await file.measure():
+                if await file.fetch_size():
                     yield file
                     return
             yield None
@@ -236,7 +238,7 @@ async def open_file(
         raise ApiError(502, f"Cannot read the log through the master {master.url.authority}: {reason}") from None
 
 
-def executor_ids(place: TaskPlace) -> tuple[str, ...]:
+def list_possible_executor_ids(place: TaskPlace) -> tuple[str, ...]:
     """Return the ids that the task's executor may have. `core/pod_info.py` and `core/task_info.py` choose them."""
     if place.container:
         incarnation = place.task_id.rpartition(".")[2]
@@ -244,13 +246,13 @@ def executor_ids(place: TaskPlace) -> tuple[str, ...]:
     return place.task_id, f"marathon-{place.task_id}"
 
 
-def _sandboxes(place: TaskPlace) -> list[str]:
+def _list_possible_sandboxes(place: TaskPlace) -> list[str]:
     """Return the paths at which the task's sandbox may be, relative to the framework's directory of executors."""
     inner = f"/tasks/{place.task_id}" if place.container else ""
-    return [f"{executor_id}/runs/latest{inner}" for executor_id in executor_ids(place)]
+    return [f"{executor_id}/runs/latest{inner}" for executor_id in list_possible_executor_ids(place)]
 
 
-async def _at_most(answer: aiohttp.ClientResponse, max_bytes: int) -> bytes:
+async def _read_at_most(answer: aiohttp.ClientResponse, max_bytes: int) -> bytes:
     data = bytearray()
     while len(data) < max_bytes and (piece := await answer.content.read(max_bytes - len(data))):
         data += piece

@@ -16,18 +16,18 @@ from aiohttp import web
 
 from mesosctl.runtime.http.audit import log_now
 from mesosctl.runtime.http.request_bodies import read_body
-from mesosctl.runtime.marathon.api.context import Context, answer, caller, flag
+from mesosctl.runtime.marathon.api.context import Context, get_caller_name, make_json_response, read_query_flag
 from mesosctl.runtime.marathon.api.errors import ApiError
-from mesosctl.runtime.marathon.api.paths import Handlers, routes_below
-from mesosctl.runtime.marathon.api.rights import limited_login, require_own_secret
+from mesosctl.runtime.marathon.api.paths import Handlers, make_routes_below
+from mesosctl.runtime.marathon.api.rights import get_non_admin_login, require_own_secret
 from mesosctl.runtime.marathon.core.effects import SecretChanged
 from mesosctl.runtime.marathon.core.secrets import (
     SealedSecret,
     SecretLaunch,
     UnavailableSecretError,
+    classify_users,
     is_text,
     is_variable,
-    users_of,
 )
 from mesosctl.runtime.marathon.core.structs import Goal
 from mesosctl.shared.marathon_model import (
@@ -48,7 +48,7 @@ from mesosctl.shared.marathon_model.validation_limits import room_for_one_more
 
 
 @dataclass(slots=True)
-class _Uses:
+class _SecretUses:
     """The definitions that refer to one secret, and the launches of the current tasks that use it."""
 
     specs: list[RunSpec] = field(default_factory=list)
@@ -66,53 +66,53 @@ class SecretRoutes:
             ("/", {"GET": self.index}),
             ("(/.+)", {"PUT": self.put, "DELETE": self.remove}),
         ]
-        return routes_below(PATH, patterns, first="secret")
+        return make_routes_below(PATH, patterns, first="secret")
 
     async def index(self, request: web.Request) -> web.Response:
         """Respond with the status of each secret in the groups that the caller may change."""
-        login, sealed = limited_login(request), self._context.marathon.secrets.sealed
+        login, sealed = get_non_admin_login(request), self._context.marathon.secrets.sealed
         if not self._context.setup.secrets:
             raise ApiError(422, SECRETS_OFF)
 
         names = sorted(name for name in sealed if login is None or login.covers(secret_group(name)))
-        uses = self._uses()
-        return answer(request, SecretList(tuple(self._status(name, uses[name]) for name in names)))
+        uses = self._collect_uses()
+        return make_json_response(request, SecretList(tuple(self._build_status(name, uses[name]) for name in names)))
 
     async def put(self, request: web.Request, path: str) -> web.Response:
         """Set a secret's value, or roll it back to its previous value, and respond with its status once it is
         stored.
         """
-        name, store = _name(request, path), self._context.marathon.secrets
-        update = await read_body(request, _update)
-        before, uses = store.sealed.get(name), self._uses()[name]
+        name, store = _check_secret_name(request, path), self._context.marathon.secrets
+        update = await read_body(request, _parse_update)
+        before, uses = store.sealed.get(name), self._collect_uses()[name]
 
         try:
             if update.rollback is None:
-                sealed = self._with_value(request, name, _value(update), uses)
+                sealed = self._seal_new_value(request, name, _extract_value(update), uses)
             else:
-                sealed = self._rolled_back(request, name, update.rollback, uses)
+                sealed = self._seal_rollback(request, name, update.rollback, uses)
         except UnavailableSecretError as error:
             raise ApiError(422, str(error)) from None
 
         # The status is computed before waiting, because another request could change the secret meanwhile.
         stored = self._store(request, name, sealed)
-        status = self._status(name, uses)
+        status = self._build_status(name, uses)
         await stored
-        return answer(request, status, 200 if before else 201)
+        return make_json_response(request, status, 200 if before else 201)
 
     async def remove(self, request: web.Request, path: str) -> web.Response:
         """Delete a secret, and respond with its last status. If it is in use, this requires `?force=true`."""
-        name = _name(request, path)
-        self._existing(name)  # raises a 404 error for an unknown secret
-        status = self._status(name, self._uses()[name])
-        if status.used_by and not flag(request, "force"):
+        name = _check_secret_name(request, path)
+        self._get_secret(name)  # raises a 404 error for an unknown secret
+        status = self._build_status(name, self._collect_uses()[name])
+        if status.used_by and not read_query_flag(request, "force"):
             message = f"Secret '{name}' is used by {', '.join(status.used_by)}. Override with '?force=true'."
             raise ApiError(409, message, usedBy=status.used_by)
 
         await self._store(request, name, None)
-        return answer(request, status)
+        return make_json_response(request, status)
 
-    def _with_value(self, request: web.Request, name: str, value: bytes, uses: _Uses) -> SealedSecret:
+    def _seal_new_value(self, request: web.Request, name: str, value: bytes, uses: _SecretUses) -> SealedSecret:
         """Check that the secret may get this value, and return the sealed secret to store.
 
         Raise ValidationError if there would be too many secrets, or if an environment variable would get a value that
@@ -123,8 +123,14 @@ class SecretRoutes:
         if name not in store.sealed and (excess := room_for_one_more(TOTAL_SECRETS, len(store.sealed), limits)):
             raise ValidationError(*excess)
 
-        sealed = store.changed(name, value, uses.launches, self._context.marathon.now, caller(request))
-        if name in store.sealed and (problem := store.problem(name)) and not flag(request, "force"):
+        sealed = store.make_updated_secret(
+            name, value, uses.launches, self._context.marathon.now, get_caller_name(request)
+        )
+        if (
+            name in store.sealed
+            and (problem := store.explain_unreadable(name))
+            and not read_query_flag(request, "force")
+        ):
             raise ApiError(409, f"Replacing it would lose a value that may be recoverable: {problem}")
 
         ids_using_variable = sorted({spec.id for spec in uses.specs if is_variable(spec, name)})
@@ -134,23 +140,23 @@ class SecretRoutes:
             )
         return sealed
 
-    def _rolled_back(self, request: web.Request, name: str, undone_at: str, uses: _Uses) -> SealedSecret:
+    def _seal_rollback(self, request: web.Request, name: str, undone_at: str, uses: _SecretUses) -> SealedSecret:
         """Return the sealed secret to store in order to undo the change that was made at the time `undone_at`.
 
         That must be the secret's latest change, or ApiError is raised. Sealing can also raise UnavailableSecretError.
         """
-        current = self._existing(name)
+        current = self._get_secret(name)
         if current.is_rollback and current.previous and version_text(current.previous.changed) == undone_at:
             return current  # The client has missed the response, and repeats its request.
         if version_text(current.changed) != undone_at:
             raise ApiError(409, f"Secret '{name}' has been changed again, at {version_text(current.changed)}")
 
-        value = self._context.marathon.secrets.previous_value(name)
+        value = self._context.marathon.secrets.read_previous_value(name)
         if value is None:
             raise ApiError(409, f"Secret '{name}' has no previous value")
-        return msgspec.structs.replace(self._with_value(request, name, value, uses), is_rollback=True)
+        return msgspec.structs.replace(self._seal_new_value(request, name, value, uses), is_rollback=True)
 
-    def _existing(self, name: str) -> SealedSecret:
+    def _get_secret(self, name: str) -> SealedSecret:
         sealed = self._context.marathon.secrets.sealed.get(name)
         if sealed is None:
             raise ApiError(404, f"Secret '{name}' does not exist")
@@ -166,13 +172,13 @@ class SecretRoutes:
         log_now(request)
         return writer.flush()
 
-    def _uses(self) -> defaultdict[str, _Uses]:
+    def _collect_uses(self) -> defaultdict[str, _SecretUses]:
         """Return what uses each secret, by the secret's name: apps, pods, jobs and their current instances.
 
         Instances count by themselves, because one may run an earlier version of its app, to which a cancelled
         deployment would return.
         """
-        marathon, uses = self._context.marathon, defaultdict[str, _Uses](_Uses)
+        marathon, uses = self._context.marathon, defaultdict[str, _SecretUses](_SecretUses)
         for spec in marathon.specs.values():
             for _, name in secret_sources(spec):
                 uses[name].specs.append(spec)
@@ -190,11 +196,11 @@ class SecretRoutes:
                     uses[name].launches.append(launch)
         return uses
 
-    def _status(self, name: str, uses: _Uses) -> SecretStatus:
+    def _build_status(self, name: str, uses: _SecretUses) -> SecretStatus:
         """Return a secret's status: when it was changed, what uses it, and which apps run with which of its values."""
         store = self._context.marathon.secrets
         sealed = store.sealed[name]
-        users, previous = users_of(sealed, uses.launches), None
+        users, previous = classify_users(sealed, uses.launches), None
         if sealed.previous:
             previous = PreviousValue(
                 changed_at=version_text(sealed.previous.changed),
@@ -208,7 +214,7 @@ class SecretRoutes:
             changed_by=sealed.by,
             used_by=tuple(sorted({spec.id for spec in uses.specs})),
             outdated=tuple(sorted(users.outdated)),
-            problem=store.problem(name),
+            problem=store.explain_unreadable(name),
             up_to_date=tuple(sorted(users.up_to_date)),
             previous=previous,
             rolled_back=sealed.is_rollback,
@@ -216,7 +222,7 @@ class SecretRoutes:
         )
 
 
-def _name(request: web.Request, path: str) -> str:
+def _check_secret_name(request: web.Request, path: str) -> str:
     """Return the name of the secret in the URL's path. Raise ModelError if it is invalid, or not the caller's."""
     if problem := secret_name_problem(path):
         raise ValidationError(Violation("/name", problem))
@@ -224,7 +230,7 @@ def _name(request: web.Request, path: str) -> str:
     return secret_name(path)
 
 
-def _update(body: bytes) -> SecretUpdate:
+def _parse_update(body: bytes) -> SecretUpdate:
     """Parse the body of a PUT, which must have exactly one of `value`, `base64` and `rollback`.
 
     Raise ApiError otherwise. The error leaves out the parser's message, which might quote the secret.
@@ -240,7 +246,7 @@ def _update(body: bytes) -> SecretUpdate:
     return update
 
 
-def _value(update: SecretUpdate) -> bytes:
+def _extract_value(update: SecretUpdate) -> bytes:
     """Return the new value as bytes. Raise a 413 error if it is too large."""
     value = update.base64 or (update.value or "").encode()
     if len(value) > MAX_SECRET_BYTES:

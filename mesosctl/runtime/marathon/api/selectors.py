@@ -16,37 +16,37 @@ Selector = Callable[[Mapping[str, str]], bool]
 """A function that takes an app's labels, and returns whether they match."""
 
 _WORD = r"(?:[-A-Za-z0-9_./]|\\.)+"
-_ONE = re.compile(
+_CONDITION = re.compile(
     rf"\s*(?P<name>{_WORD})\s*"
     rf"(?:(?P<same>==|!=)\s*(?P<value>{_WORD})|(?P<set>in|notin)\s*\((?P<values>[^)]*)\))?\s*(?:,|$)"
 )
 
 
-def selector(text: str) -> Selector:
+def parse_selector(text: str) -> Selector:
     """Return a function that tells whether labels match the selector. Raise a 400 error if it is malformed."""
     conditions: list[Selector] = []
     position = 0
     while position < len(text):
-        match = _ONE.match(text, position)
+        match = _CONDITION.match(text, position)
         if match is None:
             raise ApiError(400, f"Can not parse label selector query: {text}")
-        conditions.append(_one(match))
+        conditions.append(_make_condition(match))
         position = match.end()
     return lambda labels: all(condition(labels) for condition in conditions)
 
 
-def _one(match: re.Match[str]) -> Selector:
+def _make_condition(match: re.Match[str]) -> Selector:
     """Return the test for one condition that `_CONDITION` has matched."""
-    name = _plain(match["name"])
+    name = _unescape(match["name"])
     if match["same"]:
-        value, must_match = _plain(match["value"]), match["same"] == "=="
+        value, must_match = _unescape(match["value"]), match["same"] == "=="
         return lambda labels: name in labels and (labels[name] == value) is must_match
     if match["set"]:
-        values = {_plain(word.strip()) for word in match["values"].split(",")}
+        values = {_unescape(word.strip()) for word in match["values"].split(",")}
         must_match = match["set"] == "in"
         return lambda labels: name in labels and (labels[name] in values) is must_match
     return lambda labels: name in labels
 
 
-def _plain(text: str) -> str:
+def _unescape(text: str) -> str:
     return re.sub(r"\\(.)", r"\1", text)

@@ -16,13 +16,13 @@ from mesosctl.runtime.http.routing import TolerantPaths, routing_table_route
 from mesosctl.runtime.http.server import limit_length
 from mesosctl.runtime.marathon.api import page
 from mesosctl.runtime.marathon.api.apps import Apps
-from mesosctl.runtime.marathon.api.authentication import authentication
+from mesosctl.runtime.marathon.api.authentication import make_authentication_middleware
 from mesosctl.runtime.marathon.api.compatibility import warn_of_unknown_fields
 from mesosctl.runtime.marathon.api.context import LIMITS, Context
-from mesosctl.runtime.marathon.api.conventions import MAX_BODY_BYTES, Origins, negotiated, uncached
+from mesosctl.runtime.marathon.api.conventions import MAX_BODY_BYTES, Origins, forbid_caching, require_json
 from mesosctl.runtime.marathon.api.deployments import DeploymentRoutes
 from mesosctl.runtime.marathon.api.diagnoses import Diagnoses
-from mesosctl.runtime.marathon.api.errors import ApiError, json_errors
+from mesosctl.runtime.marathon.api.errors import ApiError, convert_errors_to_json
 from mesosctl.runtime.marathon.api.events import Events
 from mesosctl.runtime.marathon.api.groups import Groups
 from mesosctl.runtime.marathon.api.history import HistoryRoutes
@@ -45,7 +45,7 @@ from mesosctl.runtime.marathon.api.system import System
 from mesosctl.runtime.marathon.api.tasks import Tasks
 from mesosctl.runtime.marathon.api.verdict import VerdictRoutes
 
-_PARTS = (
+_HANDLER_CLASSES = (
     Apps,
     Pods,
     Groups,
@@ -70,7 +70,7 @@ _PARTS = (
 )
 
 
-def application(context: Context, proxy: Proxy) -> web.Application:
+def create_application(context: Context, proxy: Proxy) -> web.Application:
     """Return the aiohttp application, with all routes, middlewares and response hooks."""
     flags, origins = context.flags, Origins(context.flags)
     browsers = BrowserCheck((flags.hostname,), flags.browser_hosts, origins.allowed)
@@ -80,24 +80,24 @@ def application(context: Context, proxy: Proxy) -> web.Application:
         origins.middleware(),
         context.traffic.middleware(),
         AuditLog("marathon").middleware(),
-        json_errors,
+        convert_errors_to_json,
         browsers.middleware(),
     ]
-    inner = [limit_length(MAX_BODY_BYTES), negotiated, proxy.middleware(), authorize, redact_answers]
-    middlewares = [*outer, _limit(flags), authentication(flags), *inner]
+    inner = [limit_length(MAX_BODY_BYTES), require_json, proxy.middleware(), authorize, redact_answers]
+    middlewares = [*outer, _make_concurrency_limit(flags), make_authentication_middleware(flags), *inner]
 
     app = web.Application(middlewares=middlewares, client_max_size=MAX_BODY_BYTES)
     app[LIMITS] = flags.limits
-    app.on_response_prepare.extend([uncached, origins.announce, warn_of_unknown_fields])
+    app.on_response_prepare.extend([forbid_caching, origins.add_cors_headers, warn_of_unknown_fields])
 
-    for handler_class in _PARTS:
+    for handler_class in _HANDLER_CLASSES:
         app.router.add_routes(handler_class(context).routes())
     app.router.add_routes([*page.routes(), routing_table_route()])
     app.router.register_resource(TolerantPaths(app.router))
     return app
 
 
-def _limit(flags: MarathonFlags) -> Middleware:
+def _make_concurrency_limit(flags: MarathonFlags) -> Middleware:
     """Return a middleware that refuses requests beyond `--http_max_concurrent_requests` with status 503."""
     max_concurrent = flags.http_max_concurrent_requests
     running = 0

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from mesosctl.runtime.marathon.api.context import Context, answer
+from mesosctl.runtime.marathon.api.context import Context, make_json_response
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.shared.marathon_model.answers.set_aside import SetAside, SetAsideItems
 
@@ -24,7 +24,7 @@ class SetAsideRoutes:
     async def list(self, request: web.Request) -> web.Response:
         items = self._context.marathon.set_aside()
         items += [SetAside("record", key, reason) for key, reason in self._context.archive.unreadable.items()]
-        return answer(request, SetAsideItems(tuple(items)))
+        return make_json_response(request, SetAsideItems(tuple(items)))
 
     async def delete(self, request: web.Request) -> web.Response:
         """Delete the unreadable record whose key is in `?record=`."""

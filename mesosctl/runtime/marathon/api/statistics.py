@@ -20,12 +20,12 @@ Json = dict[str, Any]
 STAGED = frozenset({Condition.PROVISIONED, Condition.STAGING, Condition.STARTING})
 
 
-def counts(marathon: Marathon, instances: Sequence[Instance]) -> dict[str, int]:
+def count_tasks(marathon: Marathon, instances: Sequence[Instance]) -> dict[str, int]:
     """Return the fields `tasksStaged`, `tasksRunning`, `tasksHealthy` and `tasksUnhealthy` for these instances."""
-    return {f"tasks{name.capitalize()}": number for name, number in _counts_by_state(marathon, instances).items()}
+    return {f"tasks{name.capitalize()}": number for name, number in _count_by_state(marathon, instances).items()}
 
 
-def statistics(marathon: Marathon, app: App, instances: Sequence[Instance]) -> Json:
+def compute_task_statistics(marathon: Marathon, app: App, instances: Sequence[Instance]) -> Json:
     """Return an app's `taskStats`, which has the statistics of each of four subsets of its tasks that is not empty."""
     scaled_at = seconds(app.versionInfo.lastScalingAt) if app.versionInfo else 0.0
     latest = config_version(app)
@@ -37,12 +37,12 @@ def statistics(marathon: Marathon, app: App, instances: Sequence[Instance]) -> J
         "withOutdatedConfig": [instance for instance in instances if config_version(instance.app) != latest],
         "totalSummary": instances,
     }
-    return {name: {"stats": _subset_statistics(marathon, subset)} for name, subset in subsets.items() if subset}
+    return {name: {"stats": _compute_subset_statistics(marathon, subset)} for name, subset in subsets.items() if subset}
 
 
-def _subset_statistics(marathon: Marathon, instances: Sequence[Instance]) -> Json:
+def _compute_subset_statistics(marathon: Marathon, instances: Sequence[Instance]) -> Json:
     """Return the counts by state of these instances, and the average and median lifetime of their started tasks."""
-    view: Json = {"counts": _counts_by_state(marathon, instances)}
+    view: Json = {"counts": _count_by_state(marathon, instances)}
     now = time.time()
     lifetimes = [
         max(0.0, now - instance.task.started_at)
@@ -54,9 +54,9 @@ def _subset_statistics(marathon: Marathon, instances: Sequence[Instance]) -> Jso
     return view
 
 
-def _counts_by_state(marathon: Marathon, instances: Sequence[Instance]) -> dict[str, int]:
+def _count_by_state(marathon: Marathon, instances: Sequence[Instance]) -> dict[str, int]:
     running = [instance for instance in instances if instance.condition is Condition.RUNNING]
-    health = [_health(marathon, instance) for instance in running]
+    health = [_judge_health(marathon, instance) for instance in running]
     return {
         "staged": sum(instance.condition in STAGED for instance in instances),
         "running": len(running),
@@ -65,7 +65,7 @@ def _counts_by_state(marathon: Marathon, instances: Sequence[Instance]) -> dict[
     }
 
 
-def _health(marathon: Marathon, instance: Instance) -> bool | None:
+def _judge_health(marathon: Marathon, instance: Instance) -> bool | None:
     """Return whether the instance counts as healthy, or None if that is not known.
 
     As in the original Marathon, it counts as unhealthy even if its health check only fails during the grace period.

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from mesosctl.runtime.marathon.api.context import Context, answer
+from mesosctl.runtime.marathon.api.context import Context, make_json_response
 from mesosctl.runtime.marathon.api.errors import ApiError
 
 PATH = "/v2/eventSubscriptions"
@@ -23,32 +23,32 @@ class Subscriptions:
         return [web.get(PATH, self.list), web.post(PATH, self.add), web.delete(PATH, self.remove)]
 
     async def list(self, request: web.Request) -> web.Response:
-        self._required()
-        return answer(request, {"callbackUrls": self._context.callbacks.urls})
+        self._require_callbacks()
+        return make_json_response(request, {"callbackUrls": self._context.callbacks.urls})
 
     async def add(self, request: web.Request) -> web.Response:
-        url = self._url(request)
+        url = self._read_callback_url(request)
         self._context.callbacks.add(url)
-        return await self._changed(request, url, "subscribe_event")
+        return await self._save_and_respond(request, url, "subscribe_event")
 
     async def remove(self, request: web.Request) -> web.Response:
-        url = self._url(request)
+        url = self._read_callback_url(request)
         self._context.callbacks.remove(url)
-        return await self._changed(request, url, "unsubscribe_event")
+        return await self._save_and_respond(request, url, "unsubscribe_event")
 
-    async def _changed(self, request: web.Request, url: str, kind: str) -> web.Response:
+    async def _save_and_respond(self, request: web.Request, url: str, kind: str) -> web.Response:
         """Store the changed list of URLs, publish an event of the type `kind`, and respond with that event."""
         context = self._context
-        context.writer.write(context.archive.subscribers_are(context.callbacks.urls), lambda: None)
+        context.writer.write(context.archive.set_subscribers(context.callbacks.urls), lambda: None)
         await context.writer.flush()
 
         event = {"clientIp": request.remote or "", "callbackUrl": url}
-        context.bus.say(kind, **event)
-        return answer(request, {**event, "eventType": kind})
+        context.bus.publish_now(kind, **event)
+        return make_json_response(request, {**event, "eventType": kind})
 
-    def _url(self, request: web.Request) -> str:
+    def _read_callback_url(self, request: web.Request) -> str:
         """Return the URL in `?callbackUrl=`. Raise ApiError if it is not an HTTP(S) URL, or if callbacks are off."""
-        self._required()
+        self._require_callbacks()
         url = request.query.get("callbackUrl", "")
         if not url.startswith(("http://", "https://")):
             raise ApiError(
@@ -58,7 +58,7 @@ class Subscriptions:
             )
         return url
 
-    def _required(self) -> None:
+    def _require_callbacks(self) -> None:
         """Raise ApiError unless this Marathon is the leader and has HTTP callbacks enabled."""
         # Reading this property raises unless this Marathon leads. Only the leader has the subscriptions.
         _ = self._context.marathon

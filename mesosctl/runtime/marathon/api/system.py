@@ -21,11 +21,11 @@ from aiohttp import hdrs, web
 from mesosctl.runtime.http.logins import login_of
 from mesosctl.runtime.http.prometheus import CONTENT_TYPE, Exposition
 from mesosctl.runtime.marathon.api import alert_metrics
-from mesosctl.runtime.marathon.api.context import Context, answer
+from mesosctl.runtime.marathon.api.context import Context, make_json_response
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.job_views import add_metrics
-from mesosctl.runtime.marathon.api.statistics import counts
-from mesosctl.runtime.marathon.api.views import tasks_of
+from mesosctl.runtime.marathon.api.statistics import count_tasks
+from mesosctl.runtime.marathon.api.views import list_visible_instances
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.store.backup import read_backup
 from mesosctl.runtime.marathon.version import NAME, VERSION
@@ -67,20 +67,20 @@ class System:
 
     async def metrics(self, request: web.Request) -> web.Response:
         """Respond with the gauges and counters, in the JSON format of the original Marathon."""
-        gauges = {name: {"value": value} for name, value in self._gauges().items()}
-        counters = {name: {"count": value} for name, value in self._counters().items()}
+        gauges = {name: {"value": value} for name, value in self._collect_gauges().items()}
+        counters = {name: {"count": value} for name, value in self._collect_counters().items()}
         timers = {_REQUESTS: {"count": counters.pop(_REQUESTS)["count"]}}
         others: Json = {"histograms": {}, "meters": {}, "timers": timers}
-        return answer(request, {"version": "4.0.0", "gauges": gauges, "counters": counters, **others})
+        return make_json_response(request, {"version": "4.0.0", "gauges": gauges, "counters": counters, **others})
 
     async def prometheus(self, request: web.Request) -> web.Response:
         """Respond with the metrics in Prometheus' text format. The leader adds those of each app, pod and job."""
         exposition = Exposition()
-        for kind, values in (("gauge", self._gauges()), ("counter", self._counters())):
+        for kind, values in (("gauge", self._collect_gauges()), ("counter", self._collect_counters())):
             for name, value in values.items():
                 exposition.add(name, value, kind, f"{name} in /metrics")
         if core := self._context.core:
-            _add_workloads(exposition, core)
+            _add_workload_metrics(exposition, core)
         return web.Response(body=exposition.text().encode(), headers={hdrs.CONTENT_TYPE: CONTENT_TYPE})
 
     async def info(self, request: web.Request) -> web.Response:
@@ -114,7 +114,7 @@ class System:
 
         # `masterUrl` is offered because the host name in `mesos_leader_ui_url` may only resolve within the cluster.
         optional_fields = {"setup": context.setup, "masterUrl": context.master and str(context.master.url.origin())}
-        return answer(
+        return make_json_response(
             request,
             {
                 "name": NAME,
@@ -142,13 +142,15 @@ class System:
         `login` is null if Marathon does not require authentication.
         """
         login = login_of(request)
-        return answer(request, {"login": login and {"name": login.name, "kind": login.kind, "groups": login.groups}})
+        return make_json_response(
+            request, {"login": login and {"name": login.name, "kind": login.kind, "groups": login.groups}}
+        )
 
     async def leader(self, request: web.Request) -> web.Response:
         leader = self._context.leadership.leader
         if leader is None:
             raise ApiError(404, "There is no leader")
-        return answer(request, {"leader": leader})
+        return make_json_response(request, {"leader": leader})
 
     async def abdicate(self, request: web.Request) -> web.Response:
         """Give up the leadership, so that a new leader is elected.
@@ -159,7 +161,7 @@ class System:
         if not self._context.leadership.ready:
             raise ApiError(404, "There is no leader")
 
-        backup, restore = _file(request, "backup"), _file(request, "restore")
+        backup, restore = _read_file_parameter(request, "backup"), _read_file_parameter(request, "restore")
         # If both are the same file, the next leader will write it first, so there is nothing to check yet.
         if restore is not None and restore != backup:
             await _check_backup(restore)
@@ -168,16 +170,16 @@ class System:
             await self._context.writer.flush()
 
         self._context.leadership.abdicate()
-        return answer(request, {"message": "Leadership abdicated"})
+        return make_json_response(request, {"message": "Leadership abdicated"})
 
     async def plugins(self, request: web.Request) -> web.Response:
-        return answer(request, {"plugins": []})
+        return make_json_response(request, {"plugins": []})
 
     async def schema(self, request: web.Request) -> web.Response:
         """Respond with the JSON Schema of an app's definition."""
-        return answer(request, msgspec.json.schema(AppForm))
+        return make_json_response(request, msgspec.json.schema(AppForm))
 
-    def _counters(self) -> dict[str, int]:
+    def _collect_counters(self) -> dict[str, int]:
         traffic = self._context.traffic
         return {
             _REQUESTS: traffic.requests,
@@ -185,7 +187,7 @@ class System:
             f"{_TRAFFIC}.bytesWritten": traffic.written,
         }
 
-    def _gauges(self) -> dict[str, float]:
+    def _collect_gauges(self) -> dict[str, float]:
         """Return the gauges by name. Only the leader has those about apps, tasks and deployments."""
         is_leader = self._context.core is not None
         gauges: dict[str, float] = {
@@ -195,7 +197,7 @@ class System:
 
         if is_leader:
             marathon = self._context.marathon
-            task_counts = counts(marathon, tasks_of(marathon))
+            task_counts = count_tasks(marathon, list_visible_instances(marathon))
             gauges |= {
                 "service.mesosphere.marathon.leaderDuration": round(marathon.seconds_led * 1000),
                 "service.mesosphere.marathon.master.connected": int(marathon.has_master),
@@ -212,7 +214,7 @@ class System:
                 "service.mesosphere.marathon.queue.count": sum(item.count for item in marathon.queue()),
             }
 
-            diagnoses = marathon.diagnoses()
+            diagnoses = marathon.diagnose_all()
             stuck_deployment_ids = {
                 app_diagnosis.deploying.id
                 for app_diagnosis in diagnoses
@@ -238,7 +240,7 @@ async def _check_backup(path: str) -> None:
         raise ValidationError(Violation("/restore", f"cannot be restored: {error}")) from None
 
 
-def _file(request: web.Request, name: str) -> str | None:
+def _read_file_parameter(request: web.Request, name: str) -> str | None:
     """Return the path in the `file:///` URL of a query parameter, or None if the parameter is absent.
 
     Raise ValidationError if it is any other kind of URL.
@@ -256,18 +258,24 @@ def _file(request: web.Request, name: str) -> str | None:
     return path
 
 
-def _add_workloads(exposition: Exposition, core: Marathon) -> None:
+def _add_workload_metrics(exposition: Exposition, core: Marathon) -> None:
     """Add the metrics of individual apps, pods and jobs: their problems, their alert conditions, and the jobs' runs."""
-    for diagnosis in core.diagnoses():
+    for diagnosis in core.diagnose_all():
         labels = {"id": diagnosis.id, "kind": diagnosis.kind}
         if diagnosis.cause:
             trouble = labels | {"status": diagnosis.status, "cause": diagnosis.cause}
             exposition.add(_TROUBLE, 1, "gauge", "An app or a pod that is failing, waiting or unhealthy", trouble)
-        alert_metrics.add(exposition, alert_metrics.of_app(diagnosis), **labels)
-        alert_metrics.add(exposition, alert_metrics.of_urls(diagnosis.urls), **labels)
+        alert_metrics.add_conditions(exposition, alert_metrics.find_app_conditions(diagnosis), **labels)
+        alert_metrics.add_conditions(exposition, alert_metrics.find_url_conditions(diagnosis.urls), **labels)
         if app := core.apps.get(diagnosis.id):
-            alert_metrics.add(exposition, alert_metrics.of_orders(core.serving.failed_orders(app)), **labels)
+            alert_metrics.add_conditions(
+                exposition,
+                alert_metrics.find_certificate_order_conditions(core.serving.describe_failed_orders(app)),
+                **labels,
+            )
 
     add_metrics(core.jobs, exposition)
     for id, job in core.jobs.jobs.items():
-        alert_metrics.add(exposition, alert_metrics.of_job(job, core.jobs.state(id), core.now), id=id)
+        alert_metrics.add_conditions(
+            exposition, alert_metrics.find_job_conditions(job, core.jobs.state(id), core.now), id=id
+        )

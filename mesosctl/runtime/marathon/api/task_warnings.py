@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 from mesosctl.runtime.marathon.core.history import EventKind
 from mesosctl.runtime.marathon.core.marathon import Marathon
-from mesosctl.runtime.marathon.core.resident_containers import uncovered_volumes
+from mesosctl.runtime.marathon.core.resident_containers import find_uncovered_volumes
 from mesosctl.shared.marathon_model import Pod, RunSpec
 from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
@@ -20,24 +20,24 @@ _LOST = "what is written there will be lost at the next restart"
 _COVER = "if that is data, mount a persistent volume at exactly that path"
 
 
-def task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
+def list_task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
     """Yield the warnings for the overview of an app or a pod."""
-    for path in uncovered_volumes(spec, marathon.instances(spec.id)):
+    for path in find_uncovered_volumes(spec, marathon.instances(spec.id)):
         message = f"no volume covers the image's VOLUME {path}, so {_LOST}"
         yield AppWarning(code=WarningCode.UNCOVERED_VOLUME, message=message, fix=_COVER)
-    yield from _forced_ends(marathon, spec)
+    yield from _warn_of_forced_kills(marathon, spec)
 
 
-def foreseen_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[Finding]:
+def predict_task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[Finding]:
     """Yield the warnings that a dry run can give for a new definition, which are those about uncovered volumes."""
-    for path in uncovered_volumes(spec, marathon.instances(spec.id)):
+    for path in find_uncovered_volumes(spec, marathon.instances(spec.id)):
         message = f"do not cover the image's VOLUME {path}, so {_LOST}"
         yield Finding(Code.UNCOVERED_VOLUME, spec.id, "/container/volumes", message, _COVER)
 
 
-def _forced_ends(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
+def _warn_of_forced_kills(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
     """Yield one warning if tasks have been killed for exceeding their grace period since the app last changed."""
-    history = marathon.history.of(spec.id)
+    history = marathon.history.get_history(spec.id)
     last_changed_at = max((event.at for event in history.changes if event.kind != EventKind.DEPLOYED), default=0.0)
     kills = [
         event for event in history.incidents if event.kind == EventKind.GRACE_EXCEEDED and event.at >= last_changed_at

@@ -11,13 +11,20 @@ from functools import partial
 
 from aiohttp import web
 
-from mesosctl.runtime.addresses import address_text
+from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.http.pieces import Later
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
-from mesosctl.runtime.marathon.api.context import Context, answer, body, deployed, flag, long_answer
-from mesosctl.runtime.marathon.api.conventions import wants_text
+from mesosctl.runtime.marathon.api.context import (
+    Context,
+    make_deployment_response,
+    make_json_response,
+    make_shared_response,
+    read_json_body,
+    read_query_flag,
+)
+from mesosctl.runtime.marathon.api.conventions import prefers_plain_text
 from mesosctl.runtime.marathon.api.errors import ApiError
-from mesosctl.runtime.marathon.api.views import task_view, tasks_of
+from mesosctl.runtime.marathon.api.views import list_visible_instances, render_task
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Condition, Instance
 from mesosctl.shared.marathon_model import App, InvalidJson, PortMapping, Violation
@@ -43,8 +50,8 @@ class Tasks:
         `?status=`.
         """
         marathon = self._context.marathon
-        if wants_text(request):
-            return await table(marathon, [app for _, app in sorted(marathon.apps.items())])
+        if prefers_plain_text(request):
+            return await make_task_table_response(marathon, [app for _, app in sorted(marathon.apps.items())])
 
         statuses = [*request.query.getall("status", []), *request.query.getall("status[]", [])]
         conditions = frozenset[Condition]().union(*(_STATUSES.get(status, frozenset()) for status in statuses))
@@ -52,11 +59,13 @@ class Tasks:
         def view() -> object:
             marathon = self._context.marathon
             instances = [
-                instance for instance in tasks_of(marathon) if not statuses or instance.condition in conditions
+                instance
+                for instance in list_visible_instances(marathon)
+                if not statuses or instance.condition in conditions
             ]
-            return {"tasks": Later(partial(task_view, marathon), instances)}
+            return {"tasks": Later(partial(render_task, marathon), instances)}
 
-        return await long_answer(self._context, request, view)
+        return await make_shared_response(self._context, request, view)
 
     async def kill(self, request: web.Request) -> web.Response:
         """Kill the tasks whose `ids` are in the request's body, and respond with them once the change is stored.
@@ -65,11 +74,11 @@ class Tasks:
         `?wipe=true`, the reservations of the instances are removed too.
         """
         marathon = self._context.marathon
-        scale, wipe = flag(request, "scale"), flag(request, "wipe")
+        scale, wipe = read_query_flag(request, "scale"), read_query_flag(request, "wipe")
         if scale and wipe:
             raise ApiError(400, "You cannot use scale and wipe at the same time.")
 
-        request_json = await body(request)
+        request_json = await read_json_body(request)
         ids = request_json.get("ids") if isinstance(request_json, dict) else None
         if not isinstance(ids, list):
             raise InvalidJson(Violation("/ids", "error.path.missing" if ids is None else "error.expected.jsarray"))
@@ -79,39 +88,47 @@ class Tasks:
             if not _TASK_ID.fullmatch(id):
                 raise ApiError(400, f"Invalid task id {id}")
 
-        instances = list({instance.id: instance for instance in map(marathon.instance_of, ids) if instance}.values())
-        views = [task_view(marathon, instance) for instance in instances if instance.task and instance.agent]
+        instances = list({instance.id: instance for instance in map(marathon.find_instance, ids) if instance}.values())
+        views = [render_task(marathon, instance) for instance in instances if instance.task and instance.agent]
         deployment = TreeAdmission(self._context, request).kill(instances, scale=scale, wipe=wipe)
         await self._context.writer.flush()
-        return deployed(request, deployment) if deployment else answer(request, {"tasks": views})
+        return (
+            make_deployment_response(request, deployment)
+            if deployment
+            else make_json_response(request, {"tasks": views})
+        )
 
 
-async def table(marathon: Marathon, apps: Iterable[App]) -> web.Response:
+async def make_task_table_response(marathon: Marathon, apps: Iterable[App]) -> web.Response:
     """Return a plain-text response with a line for each port of each app.
 
     A line has the app's id, the service port, and the address of that port in every running task. An app without ports
     gets one line with the hosts of its tasks.
     """
-    lines = await Later(partial(_lines, marathon), apps).written(lambda entries: "".join(map(str, entries)).encode())
+    lines = await Later(partial(_format_app_lines, marathon), apps).encode_in_pieces(
+        lambda entries: "".join(map(str, entries)).encode()
+    )
     return web.Response(text=b"".join(lines).decode(), content_type="text/plain")
 
 
-def _lines(marathon: Marathon, app: App) -> str:
+def _format_app_lines(marathon: Marathon, app: App) -> str:
     """Return one app's lines of the table, with tabs between the columns."""
     name = app.id.strip("/").replace("/", "_")
-    running = [instance for instance in tasks_of(marathon, app.id) if instance.condition is Condition.RUNNING]
+    running = [
+        instance for instance in list_visible_instances(marathon, app.id) if instance.condition is Condition.RUNNING
+    ]
     if not app.service_ports:
         hosts = "".join(f"{instance.agent.host} " for instance in running if instance.agent)
         return f"{name}\t \t{hosts}\n"
 
     lines = []
     for index, port in enumerate(app.service_ports):
-        endpoints = "".join(f"{endpoint}\t" for instance in running if (endpoint := _end(instance, index)))
+        endpoints = "".join(f"{endpoint}\t" for instance in running if (endpoint := _find_endpoint(instance, index)))
         lines.append(f"{name}\t{port}\t{endpoints}\n")
     return "".join(lines)
 
 
-def _end(instance: Instance, index: int) -> str | None:
+def _find_endpoint(instance: Instance, index: int) -> str | None:
     """Return `HOST:PORT` for the task's port with this index, or None if it has no address.
 
     That is the agent's host name and the host port. Without a host port, it is the container's own address and port.
@@ -120,8 +137,8 @@ def _end(instance: Instance, index: int) -> str | None:
     if task is None or agent is None or index >= len(task.ports):
         return None
     if (host_port := task.ports[index]) is not None:
-        return address_text(agent.host, host_port)
+        return format_host_and_port(agent.host, host_port)
     port = instance.app.ports[index]
     if isinstance(port, PortMapping) and task.addresses:
-        return address_text(task.addresses[0], port.containerPort)
+        return format_host_and_port(task.addresses[0], port.containerPort)
     return None

@@ -24,17 +24,17 @@ from mesosctl.shared.marathon_model.volume_changes import defined_sizes
 
 BURST = 4
 """The highest memory limit that `resourceLimits` may set, as a multiple of the task's `mem`."""
-_CONFINE = "needs a user and the Docker parameter security-opt=no-new-privileges"
-_STEERING = re.compile(r"LD_|MESOS_|LIBPROCESS_|GCONV_PATH|BASH_ENV|PYTHON(?!UNBUFFERED$)")
+_NEEDS_CONFINEMENT = "needs a user and the Docker parameter security-opt=no-new-privileges"
+_DANGEROUS_VARIABLE = re.compile(r"LD_|MESOS_|LIBPROCESS_|GCONV_PATH|BASH_ENV|PYTHON(?!UNBUFFERED$)")
 """Matches environment variables that change the behaviour of the dynamic loader, a shell or the executor."""
-_NETWORK = re.compile(r"(?!host$|[0-9a-f]+$)[\w.-]+")
+_HARMLESS_NETWORK = re.compile(r"(?!host$|[0-9a-f]+$)[\w.-]+")
 """Matches a plain network name. Docker would also accept `host`, `container:NAME`, or the host network's id."""
-_REMOTE = ("http://", "https://", "ftp://")
-_ADMIN = "needs an admin"
+_REMOTE_SCHEMES = ("http://", "https://", "ftp://")
+_NEEDS_ADMIN = "needs an admin"
 
 _CHECK_TIMES = "delaySeconds intervalSeconds timeoutSeconds"
 _HEALTH_TIMES = f"{_CHECK_TIMES} gracePeriodSeconds maxConsecutiveFailures"
-_OPEN: dict[type, str] = {
+_ALLOWED_FIELDS: dict[type, str] = {
     app.App: "id acceptedResourceRoles args backoffFactor backoffSeconds check cmd constraints container cpus "
     "dependencies disk env fetch gpus healthChecks instances killSelection labels maxLaunchDelaySeconds mem networks "
     "portDefinitions readinessChecks requirePorts residency taskKillGracePeriodSeconds tty unreachableStrategy "
@@ -91,13 +91,15 @@ The commands of checks are harmless, because they run as the task's user or insi
 """
 
 
-def privileges(spec: RunSpec, task_user: str | None, accounts: Sequence[str | None] = ()) -> list[Violation]:
+def find_privileged_fields(
+    spec: RunSpec, task_user: str | None, accounts: Sequence[str | None] = ()
+) -> list[Violation]:
     """Return a violation for each field of the definition that could make its author root.
 
     `task_user` is the Unix account that the tasks get by default. `accounts` are those that they may run as; if it is
     empty, these are `task_user` and `nobody`.
     """
-    return list(_Review(spec, task_user, accounts or (task_user, NOBODY)).of(spec, ""))
+    return list(_PrivilegeReview(spec, task_user, accounts or (task_user, NOBODY)).find_violations(spec, ""))
 
 
 def can_be_kept_from_root(spec: app.App) -> bool:
@@ -109,7 +111,7 @@ def can_be_kept_from_root(spec: app.App) -> bool:
     return spec.container is not None and spec.container.type == "DOCKER" and spec.network != "host" and not spec.fetch
 
 
-class _Memory(NamedTuple):
+class _MemoryLimit(NamedTuple):
     """The memory that a task requests and the most that it could use, in MB, with the field that allows it."""
 
     field: str
@@ -117,25 +119,25 @@ class _Memory(NamedTuple):
     ceiling: float
 
 
-def lifted_memory(old: RunSpec | None, new: RunSpec) -> Iterator[Violation]:
+def find_excessive_memory(old: RunSpec | None, new: RunSpec) -> Iterator[Violation]:
     """Yield a violation for each task that could use far more memory than is set aside for it.
 
     A limit is tolerated if the stored definition, `old`, already has an excessive one that is at least as high.
     """
-    tolerated = max((memory.ceiling for memory in _lifted(old)), default=0.0) if old else 0.0
-    for memory in _lifted(new):
+    tolerated = max((memory.ceiling for memory in _find_high_limits(old)), default=0.0) if old else 0.0
+    for memory in _find_high_limits(new):
         if memory.ceiling > tolerated:
             fix = "set it to the MB that the task needs" if memory.request < 1 else "raise mem instead"
             rule = "no limit on memory" if memory.ceiling == math.inf else f"more than {BURST} times mem"
-            yield Violation(memory.field, f"{rule} {_ADMIN}", fix=fix)
+            yield Violation(memory.field, f"{rule} {_NEEDS_ADMIN}", fix=fix)
 
 
-def _lifted(spec: RunSpec) -> Iterator[_Memory]:
+def _find_high_limits(spec: RunSpec) -> Iterator[_MemoryLimit]:
     """Yield the memory limit of each task that has no limit at all, or one above `BURST` times its `mem`."""
     if isinstance(spec, app.App):
         tasks = [("", spec.mem, spec.resourceLimits)]
         if spec.mem < 1:  # to Docker, 0 means unlimited
-            yield _Memory("/mem", spec.mem, math.inf)
+            yield _MemoryLimit("/mem", spec.mem, math.inf)
     else:
         numbered = enumerate(spec.containers)
         tasks = [(f"/containers({index})", part.resources.mem, part.resourceLimits) for index, part in numbered]
@@ -144,10 +146,10 @@ def _lifted(spec: RunSpec) -> Iterator[_Memory]:
         limit = limits.mem if limits else None
         ceiling = math.inf if limit == "unlimited" else float(limit or request)
         if ceiling > BURST * request:
-            yield _Memory(f"{path}/resourceLimits/mem", request, ceiling)
+            yield _MemoryLimit(f"{path}/resourceLimits/mem", request, ceiling)
 
 
-class _Review:
+class _PrivilegeReview:
     """Walks through one definition, and finds the fields that are not allowed or have a dangerous value.
 
     The `_check_…` methods yield pairs of a field's name and the problem with it.
@@ -163,79 +165,81 @@ class _Review:
         self._in_docker = docker is not None
         parameters = [(parameter.key, parameter.value) for parameter in docker.parameters] if docker else []
         self._never_root = isinstance(spec, app.App) and spec.is_never_root and can_be_kept_from_root(spec)
-        self._root_inside = self._in_docker and not self._never_root and is_root_inside(bool(spec.user), parameters)
+        self._can_be_root_inside = (
+            self._in_docker and not self._never_root and is_root_inside(bool(spec.user), parameters)
+        )
 
-    def of(self, value: object, path: str) -> Iterator[Violation]:
+    def find_violations(self, value: object, path: str) -> Iterator[Violation]:
         """Yield the violations in a value and in everything nested in it. `path` is its place in the definition."""
         if isinstance(value, tuple):
             for index, item in enumerate(value):
-                yield from self.of(item, f"{path}({index})")
+                yield from self.find_violations(item, f"{path}({index})")
         elif isinstance(value, dict):
             for key, item in value.items():
-                yield from self.of(item, f"{path}({key})")
+                yield from self.find_violations(item, f"{path}({key})")
         elif isinstance(value, msgspec.Struct):
-            yield from (Violation(f"{path}/{name}", problem) for name, problem in self._values(value))
+            yield from (Violation(f"{path}/{name}", problem) for name, problem in self._check_values(value))
 
-            allowed_fields = _OPEN.get(type(value), "").split()
+            allowed_fields = _ALLOWED_FIELDS.get(type(value), "").split()
             for name in value.__struct_fields__:
                 item = getattr(value, name)
                 if name in allowed_fields:
-                    yield from self.of(item, f"{path}/{name}")
-                elif item != _default(type(value), name) and (name, item) != ("executor", "//cmd"):
-                    yield Violation(f"{path}/{name}", _ADMIN)
+                    yield from self.find_violations(item, f"{path}/{name}")
+                elif item != _get_field_default(type(value), name) and (name, item) != ("executor", "//cmd"):
+                    yield Violation(f"{path}/{name}", _NEEDS_ADMIN)
 
-    def _values(self, part: msgspec.Struct) -> Iterator[tuple[str, str]]:
+    def _check_values(self, part: msgspec.Struct) -> Iterator[tuple[str, str]]:
         """Check the values of one struct's allowed fields, without descending into nested structs."""
         match part:
             case app.App():
-                return self._app_values(part)
+                return self._check_app(part)
             case pod.Pod():
-                return self._pod_values(part)
+                return self._check_pod(part)
             case pod.PodContainer():
-                return self._pod_container_values(part)
+                return self._check_pod_container(part)
             case _:
-                return self._nested_values(part)
+                return self._check_nested_part(part)
 
-    def _app_values(self, spec: app.App) -> Iterator[tuple[str, str]]:
+    def _check_app(self, spec: app.App) -> Iterator[tuple[str, str]]:
         """Check an app's user, its environment variables and its use of the host's network."""
         if self._never_root:
             if (spec.user or "").partition(":")[0] in ("root", "0"):
-                yield "user", f"root {_ADMIN}; use one of the image's accounts, or UID:GID"
+                yield "user", f"root {_NEEDS_ADMIN}; use one of the image's accounts, or UID:GID"
         elif spec.user or not self._in_docker:
-            yield from self._user(spec.user or self._task_user)
+            yield from self._check_user(spec.user or self._task_user)
 
         if not self._in_docker:
-            yield from _variables("env", spec.env)
-        if self._root_inside and spec.network == "host":
-            yield "networks", f"the host's network {_CONFINE}; or use container/bridge"
+            yield from _check_variables("env", spec.env)
+        if self._can_be_root_inside and spec.network == "host":
+            yield "networks", f"the host's network {_NEEDS_CONFINEMENT}; or use container/bridge"
 
-    def _pod_values(self, spec: pod.Pod) -> Iterator[tuple[str, str]]:
+    def _check_pod(self, spec: pod.Pod) -> Iterator[tuple[str, str]]:
         # If any container inherits the pod's user, that user is checked with the container instead.
         if spec.user and all(container.user for container in spec.containers):
-            yield from self._user(spec.user)
-        yield from _variables("environment", spec.environment)
+            yield from self._check_user(spec.user)
+        yield from _check_variables("environment", spec.environment)
 
-    def _pod_container_values(self, container: pod.PodContainer) -> Iterator[tuple[str, str]]:
-        yield from self._user(container.user or self._spec.user or self._task_user)
-        yield from _variables("environment", container.environment)
+    def _check_pod_container(self, container: pod.PodContainer) -> Iterator[tuple[str, str]]:
+        yield from self._check_user(container.user or self._spec.user or self._task_user)
+        yield from _check_variables("environment", container.environment)
 
-    def _nested_values(self, part: msgspec.Struct) -> Iterator[tuple[str, str]]:
+    def _check_nested_part(self, part: msgspec.Struct) -> Iterator[tuple[str, str]]:
         """Check a smaller part of a definition, such as a Docker parameter, a volume, a URI to fetch or a network."""
         match part:
             case app.Container() if part.docker and not self._in_docker:
                 yield "type", "must be DOCKER for an image"
             case app.DockerParameter() if not is_harmless(part.key, part.value):
-                yield "key", f"{part.key} {_ADMIN}"
+                yield "key", f"{part.key} {_NEEDS_ADMIN}"
             case app.AppVolume(hostPath=str(path)) if not (self._is_own_volume(path) or self._is_moved_volume(part)):
-                yield "hostPath", f"{_ADMIN}, unless it names a persistent volume of this Docker app"
-            case app.AppVolume() if part.persistent and self._root_inside:
-                yield "persistent", "needs a user other than root" if self._may_choose_user() else _CONFINE
-            case app.Fetch() if not part.uri.startswith(_REMOTE):
-                yield "uri", f"must begin with one of {', '.join(_REMOTE)}"
-            case app.Fetch() if self._root_inside:
-                yield "uri", _CONFINE
-            case app.Network(name=str(name)) if not _NETWORK.fullmatch(name):
-                yield "name", _ADMIN
+                yield "hostPath", f"{_NEEDS_ADMIN}, unless it names a persistent volume of this Docker app"
+            case app.AppVolume() if part.persistent and self._can_be_root_inside:
+                yield "persistent", "needs a user other than root" if self._may_choose_user() else _NEEDS_CONFINEMENT
+            case app.Fetch() if not part.uri.startswith(_REMOTE_SCHEMES):
+                yield "uri", f"must begin with one of {', '.join(_REMOTE_SCHEMES)}"
+            case app.Fetch() if self._can_be_root_inside:
+                yield "uri", _NEEDS_CONFINEMENT
+            case app.Network(name=str(name)) if not _HARMLESS_NETWORK.fullmatch(name):
+                yield "name", _NEEDS_ADMIN
             # With a slash, the path could lead into another volume, where the agent would follow symbolic links. The
             # files of secrets are exempt, because the model's validation keeps them out of other volumes.
             case pod.VolumeMount() if "/" in part.mountPath and not self._is_secret(part):
@@ -261,17 +265,17 @@ class _Review:
         volumes = self._spec.volumes if isinstance(self._spec, pod.Pod) else ()
         return any(volume.name == mount.name and volume.secret for volume in volumes)
 
-    def _user(self, user: str | None) -> Iterator[tuple[str, str]]:
+    def _check_user(self, user: str | None) -> Iterator[tuple[str, str]]:
         if user not in self._accounts:
             yield "user", f"must be {' or '.join(self._accounts)}{'' if user else ': the default is root'}"
 
 
-def _variables(field: str, variables: dict[str, Any]) -> Iterator[tuple[str, str]]:
-    for name in filter(_STEERING.match, variables):
-        yield f"{field}({name})", f"{_ADMIN}; set it in the command instead"
+def _check_variables(field: str, variables: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    for name in filter(_DANGEROUS_VARIABLE.match, variables):
+        yield f"{field}({name})", f"{_NEEDS_ADMIN}; set it in the command instead"
 
 
-def _default(struct: type[msgspec.Struct], name: str) -> object:
+def _get_field_default(struct: type[msgspec.Struct], name: str) -> object:
     """Return the default value of a struct's field, or `msgspec.NODEFAULT` if it has none."""
     # msgspec lists defaults only for the last fields, so the two tuples are matched from their ends.
     defaults = dict(zip(struct.__struct_fields__[::-1], struct.__struct_defaults__[::-1], strict=False))

@@ -15,11 +15,11 @@ from aiohttp import hdrs, web
 
 from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
-from mesosctl.runtime.marathon.api.context import Context, answer, body
+from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_json_body
 from mesosctl.runtime.marathon.api.errors import ApiError
-from mesosctl.runtime.marathon.api.forecast import lack_of_room
+from mesosctl.runtime.marathon.api.forecast import forecast_lack_of_room
 from mesosctl.runtime.marathon.api.job_admission import JobAdmission
-from mesosctl.runtime.marathon.api.task_warnings import foreseen_warnings
+from mesosctl.runtime.marathon.api.task_warnings import predict_task_warnings
 from mesosctl.shared.marathon_model import RunSpec, ValidationError, Violation
 from mesosctl.shared.marathon_model.answers.verdict import PATH, Change, Code
 from mesosctl.shared.marathon_model.consequences import ClusterServices
@@ -44,21 +44,21 @@ class VerdictRoutes:
         """Do a dry run of the change in the request's body, and respond with the verdict."""
         describe(request, changes=False)
         try:
-            change = msgspec.convert(await body(request), Change)
+            change = msgspec.convert(await read_json_body(request), Change)
         except msgspec.ValidationError as error:
             raise ApiError(400, "Invalid JSON", details=str(error)) from None
         if len(change.groups) + len(change.pods) + len(change.jobs) > MOST_REQUESTS:
             message = f"a dry run takes at most {MOST_REQUESTS} groups, pods and jobs"
             raise ValidationError(Violation("/", message, Code.OVER_LIMIT, "split the change"))
 
-        review = ChangeReview(self._services(), self._instances_with_volumes)
+        review = ChangeReview(self._describe_cluster_services(), self._count_instances_with_volumes)
         await self._rehearse_tree(request, change, review)
 
         jobs, presence = JobAdmission(self._context, request), Presence.NEW if change.create_only else Presence.ANY
         for raw in change.jobs:
             jobs.rehearse(raw, presence, review)
-            await _pause(request)
-        return answer(request, review.verdict())
+            await _yield_to_other_requests(request)
+        return make_json_response(request, review.verdict())
 
     async def _rehearse_tree(self, request: web.Request, change: Change, review: ChangeReview) -> None:
         """Do a dry run of the changes to apps, pods and groups, and record the outcome in `review`.
@@ -74,18 +74,20 @@ class VerdictRoutes:
             rehearsed = await admission.rehearse(new, edits, review)
             new = rehearsed.root
             restarted.update(rehearsed.restarted)
-            await _pause(request)
+            await _yield_to_other_requests(request)
         await asyncio.to_thread(review.compare, old, new, restarted)
 
         # Would the new instances of restarted apps find room?
         if not review.refusals:
             specs = [spec for id in sorted(restarted) if (spec := find_spec(new, id))]
-            review.warnings += await lack_of_room(self._context, request.headers.get(hdrs.AUTHORIZATION), specs)
+            review.warnings += await forecast_lack_of_room(
+                self._context, request.headers.get(hdrs.AUTHORIZATION), specs
+            )
 
         # Would data be written outside the persistent volumes?
         for id in sorted({*touched(old, new), *restarted}):
             if spec := find_spec(new, id):
-                review.warnings += foreseen_warnings(self._context.marathon, spec)
+                review.warnings += predict_task_warnings(self._context.marathon, spec)
 
         # What would the loss of a host do to an app that must run only once?
         for id in sorted({*touched(old, new), *restarted, *map(id_of, change.apps)}):
@@ -94,10 +96,10 @@ class VerdictRoutes:
 
         # Could a restart start a second copy of a task that still runs on an unreachable host?
         for id in sorted(restarted):
-            if (spec := find_spec(new, id)) and spec.instances and (hosts := self._awaited_hosts(id)):
+            if (spec := find_spec(new, id)) and spec.instances and (hosts := self._find_awaited_hosts(id)):
                 review.warnings.append(warn_of_second_copy(id, hosts))
 
-    def _awaited_hosts(self, app_id: str) -> set[str]:
+    def _find_awaited_hosts(self, app_id: str) -> set[str]:
         """Return the unreachable hosts whose tasks Marathon would never replace by itself.
 
         An instance with a volume is left out, because its next task starts on the same agent.
@@ -110,10 +112,10 @@ class VerdictRoutes:
                 hosts.add(instance.agent.host)
         return hosts
 
-    def _instances_with_volumes(self, spec: RunSpec) -> int:
+    def _count_instances_with_volumes(self, spec: RunSpec) -> int:
         return sum(instance.reservation is not None for instance in self._context.marathon.instances(spec.id))
 
-    def _services(self) -> ClusterServices:
+    def _describe_cluster_services(self) -> ClusterServices:
         """Return what the review must know about the cluster: its ingress, its DNS names, and its kind of Mesos."""
         marathon = self._context.marathon
         unreported = IngressFacts() if marathon.has_ingress else None
@@ -124,7 +126,7 @@ class VerdictRoutes:
         )
 
 
-async def _pause(request: web.Request) -> None:
+async def _yield_to_other_requests(request: web.Request) -> None:
     """Let the event loop serve other clients, as it would between real requests.
 
     Raise ApiError if the client has disconnected, so that the dry run is abandoned.

@@ -13,7 +13,7 @@ from typing import Any
 
 from mesosctl.runtime.http.pieces import later_if_many
 from mesosctl.runtime.marathon.api.context import Context
-from mesosctl.runtime.marathon.api.statistics import counts, statistics
+from mesosctl.runtime.marathon.api.statistics import compute_task_statistics, count_tasks
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Condition, HealthResult, Instance, VolumeRecord
 from mesosctl.runtime.protocol.tasks import CheckStatusInfo
@@ -42,7 +42,7 @@ _STATES = {
 }
 
 
-def embeds(values: Collection[str]) -> set[str]:
+def parse_embeds(values: Collection[str]) -> set[str]:
     """Return the optional parts that these values of `?embed=` ask for, including the parts that they imply.
 
     A value may have any of `_PREFIXES`, as in `apps.tasks`, or none.
@@ -67,38 +67,38 @@ def has_task(instance: Instance) -> bool:
     return instance.reservation is not None or (instance.task is not None and instance.condition in _STATES)
 
 
-def tasks_of(marathon: Marathon, app_id: str | None = None) -> list[Instance]:
+def list_visible_instances(marathon: Marathon, app_id: str | None = None) -> list[Instance]:
     """Return the instances that the API shows as tasks, of one app or of all apps."""
     return [instance for instance in marathon.instances(app_id) if has_task(instance)]
 
 
-def app_view(context: Context, app: App, embed: Collection[str]) -> Json:
+def render_app(context: Context, app: App, embed: Collection[str]) -> Json:
     """Return an app's definition as JSON, with the optional parts that `embed` lists.
 
     If the app has many tasks, their list is lazy (a `Later`).
     """
     marathon = context.marathon
     view = app_json(app)
-    instances = tasks_of(marathon, app.id)
+    instances = list_visible_instances(marathon, app.id)
 
     if COUNTS in embed:
-        view |= counts(marathon, instances)
+        view |= count_tasks(marathon, instances)
     if TASKS in embed:
-        view["tasks"] = later_if_many(partial(task_view, marathon), instances)
+        view["tasks"] = later_if_many(partial(render_task, marathon), instances)
     if DEPLOYMENTS in embed:
-        view["deployments"] = [{"id": id} for id in marathon.deploying(app.id)]
+        view["deployments"] = [{"id": id} for id in marathon.list_deployment_ids(app.id)]
     if STATISTICS in embed:
-        view["taskStats"] = statistics(marathon, app, instances)
+        view["taskStats"] = compute_task_statistics(marathon, app, instances)
     if READINESS in embed:
-        view["readinessCheckResults"] = [readiness_view(result) for result in marathon.readiness(app.id)]
+        view["readinessCheckResults"] = [render_readiness_result(result) for result in marathon.readiness(app.id)]
     if LAST_FAILURE in embed and (failure := context.archive.failures.get(app.id)):
         view["lastTaskFailure"] = failure
     if DIAGNOSIS in embed:
-        view["diagnosis"] = marathon.diagnosis(app)
+        view["diagnosis"] = marathon.diagnose(app)
     return view
 
 
-def task_view(marathon: Marathon, instance: Instance) -> Json:
+def render_task(marathon: Marathon, instance: Instance) -> Json:
     """Return the JSON of an instance's task: where it runs, its state and times, and the results of its checks.
 
     `has_task` must be true for the instance.
@@ -112,13 +112,13 @@ def task_view(marathon: Marathon, instance: Instance) -> Json:
         "appId": instance.app_id,
         "host": agent.host,
         "id": instance.task_id,
-        "ipAddresses": [{"ipAddress": ip, "protocol": _protocol(ip)} for ip in addresses],
+        "ipAddresses": [{"ipAddress": ip, "protocol": _detect_ip_version(ip)} for ip in addresses],
         "ports": list(task.host_ports) if task else [],
         "servicePorts": list(instance.app.service_ports),
         "slaveId": agent.id,
         "state": _STATES.get(instance.condition, "TASK_KILLED"),
         "version": instance.app.version,
-        "localVolumes": [_local_volume(instance.app_id, volume) for volume in volumes],
+        "localVolumes": [_render_local_volume(instance.app_id, volume) for volume in volumes],
     }
 
     if task:
@@ -130,21 +130,21 @@ def task_view(marathon: Marathon, instance: Instance) -> Json:
     if agent.zone is not None:
         view["zone"] = agent.zone
 
-    results = [health_view(instance, result) for result in marathon.health(instance) if result]
+    results = [render_health_result(instance, result) for result in marathon.health(instance) if result]
     if results:
         view["healthCheckResults"] = results
     check = task and task.status and task.status.check_status
     if check:
-        view["checkResult"] = check_view(check)
+        view["checkResult"] = render_check_result(check)
     return view
 
 
-def _local_volume(app_id: str, volume: VolumeRecord) -> Json:
+def _render_local_volume(app_id: str, volume: VolumeRecord) -> Json:
     uuid = volume.id.rpartition("#")[2]
     return {"runSpecId": app_id, "containerPath": volume.path, "uuid": uuid, "persistenceId": volume.id}
 
 
-def health_view(instance: Instance, result: HealthResult) -> Json:
+def render_health_result(instance: Instance, result: HealthResult) -> Json:
     view: Json = {
         "alive": result.alive,
         "consecutiveFailures": result.consecutive_failures,
@@ -163,7 +163,7 @@ def health_view(instance: Instance, result: HealthResult) -> Json:
     return view
 
 
-def check_view(check: CheckStatusInfo) -> Json:
+def render_check_result(check: CheckStatusInfo) -> Json:
     """Return the JSON of the latest result of an app's `check`, which may be an HTTP, TCP or command check."""
     view: Json = {}
     if check.http and check.http.status_code is not None:
@@ -175,7 +175,7 @@ def check_view(check: CheckStatusInfo) -> Json:
     return view
 
 
-def readiness_view(result: Any) -> Json:
+def render_readiness_result(result: Any) -> Json:
     """Return the JSON of the result of a readiness check. `result` is a `ReadinessResult` from Marathon's core."""
     view: Json = {"name": result.name, "taskId": result.task_id, "ready": result.ready}
     if result.status is not None:
@@ -187,7 +187,7 @@ def readiness_view(result: Any) -> Json:
     return view
 
 
-def _protocol(ip: str) -> str:
+def _detect_ip_version(ip: str) -> str:
     try:
         return f"IPv{ipaddress.ip_address(ip).version}"
     except ValueError:

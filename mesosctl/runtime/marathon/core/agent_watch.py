@@ -49,25 +49,25 @@ class AgentWatch:
         self._informed_at: float | None = None
         """When Marathon subscribed or, if later, last got the first status of a task. None while it is disconnected."""
         self._timer: Timer | None = None
-        self._described: dict[str, AgentInfo] = {}
+        self._pending_descriptions: dict[str, AgentInfo] = {}
         """The agent descriptions that wait to be applied to the instances, by agent id."""
-        self._succeeded: set[str] = set()
+        self._superseded_agent_ids: set[str] = set()
         """The ids of unreachable agents with volumes whose hosts have made an offer under another id."""
 
-    def connected(self) -> None:
+    def on_connected(self) -> None:
         """Start waiting for a status of every task, now that Marathon has subscribed to a master."""
-        self.disconnected()
+        self.on_disconnected()
         self._unanswered, self._rounds = dict(self._instances.tasks()), 0
         self._informed_at = self._clock.monotonic()
         if self._unanswered:
             self._timer = self._clock.after(ASK_SECONDS, self._ask_again)
 
-    def disconnected(self) -> None:
+    def on_disconnected(self) -> None:
         self._informed_at = None
         if self._timer:
             self._timer.cancel()
 
-    def heard_of(self, task_id: str) -> None:
+    def note_task_status(self, task_id: str) -> None:
         """Note that the master has sent a status for this task."""
         if task_id in self._unanswered:
             del self._unanswered[task_id]
@@ -83,7 +83,7 @@ class AgentWatch:
         """Return whether the instance's agent has not registered with the current master."""
         return self._rounds > _PATIENT_ROUNDS and any(task.id in self._unanswered for task in instance.tasks)
 
-    def offered(self, offers: Sequence[Offer]) -> None:
+    def on_offers(self, offers: Sequence[Offer]) -> None:
         """Record the agents' ports, and notice hosts that have come back as new agents, as after a reinstallation."""
         for offer in offers:
             if offer.url:
@@ -91,27 +91,29 @@ class AgentWatch:
 
         unreachable_agents = [instance.agent for instance in self._instances.stranded.values() if instance.agent]
         agent_ids_by_host = {offer.hostname: offer.agent_id.value for offer in offers} if unreachable_agents else {}
-        self._succeeded = {
+        self._superseded_agent_ids = {
             agent.id
             for agent in unreachable_agents
-            if agent.id in self._succeeded or agent_ids_by_host.get(agent.host, agent.id) != agent.id
+            if agent.id in self._superseded_agent_ids or agent_ids_by_host.get(agent.host, agent.id) != agent.id
         }
 
     def has_successor(self, instance: Instance) -> bool:
         """Return whether the host of an unreachable instance with a volume has registered as a new agent."""
-        return instance.agent is not None and instance.agent.id in self._succeeded
+        return instance.agent is not None and instance.agent.id in self._superseded_agent_ids
 
-    def described(self, agent_id: str, info: AgentInfo) -> None:
+    def on_agent_described(self, agent_id: str, info: AgentInfo) -> None:
         """Take the master's description of an agent, and schedule an update of the instances on that agent."""
-        if not self._described:
+        if not self._pending_descriptions:
             self._clock.after(_BATCH_SECONDS, self._update_instances)
-        self._described[agent_id] = info
+        self._pending_descriptions[agent_id] = info
         if info.port:
             self._sight.note_port(agent_id, info.port)
 
     def _ask_again(self) -> None:
         """Ask the master again about the tasks that still exist and have no status, and schedule the next round."""
-        self._unanswered = {task: agent for task, agent in self._unanswered.items() if self._instances.of_task(task)}
+        self._unanswered = {
+            task: agent for task, agent in self._unanswered.items() if self._instances.find_by_task(task)
+        }
         if self._unanswered:
             self._rounds += 1
             self._effects.reconcile(list(self._unanswered.items()))
@@ -121,18 +123,18 @@ class AgentWatch:
         """Apply the collected agent descriptions to all instances and to their spare reservations."""
         changed = []
         for instance in self._instances.all():
-            agent = instance.agent and self._current(instance.agent)
-            spare = instance.spare and replace(instance.spare, agent=self._current(instance.spare.agent))
+            agent = instance.agent and self._apply_description(instance.agent)
+            spare = instance.spare and replace(instance.spare, agent=self._apply_description(instance.spare.agent))
             if (agent, spare) != (instance.agent, instance.spare):
                 changed.append(replace(instance, agent=agent, spare=spare))
 
-        self._described = {}
+        self._pending_descriptions = {}
         if changed:
             self._instances.put_all(changed)
 
-    def _current(self, agent: TaskAgent) -> TaskAgent:
+    def _apply_description(self, agent: TaskAgent) -> TaskAgent:
         """Return the agent with the host name, fault domain and attributes of its pending description, if any."""
-        if (info := self._described.get(agent.id)) is None:
+        if (info := self._pending_descriptions.get(agent.id)) is None:
             return agent
         domain = info.domain.fault_domain if info.domain else None
         return replace(

@@ -12,7 +12,7 @@ import re
 from mesosctl.runtime import docker_down
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.conditions import is_host_stopping
-from mesosctl.runtime.marathon.core.history import EventKind, Histories, task_places
+from mesosctl.runtime.marathon.core.history import EventKind, Histories, list_task_places
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Instance, InstanceTask
 from mesosctl.runtime.protocol.tasks import TaskStatus
@@ -48,27 +48,27 @@ class Crashes:
         if instance.crashes:
             self._series[instance.id] = instance.crashes
 
-    def of(self, instance: Instance) -> CrashSeries | None:
+    def get_series(self, instance: Instance) -> CrashSeries | None:
         """Return the instance's latest series of crashes, whether or not it has recovered since."""
         return self._series.get(instance.id)
 
-    def ended(self, instance: Instance) -> None:
+    def on_tasks_ended(self, instance: Instance) -> None:
         """Record a crash, if there was one, for an instance whose tasks have ended although they should run.
 
         The loss or shutdown of a host is not a crash.
         """
         # Of a pod's tasks, those that finished normally are considered last.
         for task in sorted(instance.tasks, key=lambda task: task.condition is Condition.FINISHED):
-            if task.status and (kind := _kind(task, task.status)):
-                self.note(instance, kind, task.status.message or task.status.state.value, task)
+            if task.status and (kind := _classify_crash(task, task.status)):
+                self.record_crash(instance, kind, task.status.message or task.status.state.value, task)
                 return
 
         # This was no crash. Forget a series from which the instance had recovered: otherwise it would count against the
         # next task, until that had run long enough too.
-        if self.ongoing(instance, instance.app, healthy=None) is None:
+        if self.find_ongoing_series(instance, instance.app, healthy=None) is None:
             self.forget(instance)
 
-    def note(self, instance: Instance, kind: CrashKind, message: str, task: InstanceTask | None = None) -> None:
+    def record_crash(self, instance: Instance, kind: CrashKind, message: str, task: InstanceTask | None = None) -> None:
         """Add a crash to the instance's series and to the app's history.
 
         `task` is the task that crashed; the default is the instance's current one. Nothing happens if a crash of one of
@@ -94,25 +94,25 @@ class Crashes:
             kind=kind,
             message=" ".join(message[:_MOST_CHARACTERS].split()),
             exit_status=exit_status,
-            task=next(place for place in task_places(instance) if place.task_id == task.id),
+            task=next(place for place in list_task_places(instance) if place.task_id == task.id),
             lasted=lasted,
             configuration=configuration,
-            exceeded_mem=_exceeded_mem(instance.app, task),
+            exceeded_mem=_find_exceeded_mem_limit(instance.app, task),
             is_mixed=previous is not None and (previous.is_mixed or previous.kind is not kind),
             is_new_cause=previous is not None and (previous.kind, previous.exit_status) != (kind, exit_status),
         )
 
         event = EventKind.UNHEALTHY if kind is CrashKind.UNHEALTHY else EventKind.CRASHED
-        description = _describe(series)
+        description = _describe_last_crash(series)
         if self._apache_mesos and _has_lost_docker(instance.app, task, exit_status):
             event = EventKind.LOST
             description = f"instance on {series.task.host} ended with status {exit_status}, as when Docker restarts"
-        self._history.incident(instance, event, description, task, exit_status=exit_status)
+        self._history.record_incident(instance, event, description, task, exit_status=exit_status)
 
     def forget(self, instance: Instance) -> None:
         self._series.pop(instance.id, None)
 
-    def ongoing(self, instance: Instance, app: RunSpec, healthy: bool | None) -> CrashSeries | None:
+    def find_ongoing_series(self, instance: Instance, app: RunSpec, healthy: bool | None) -> CrashSeries | None:
         """Return the instance's series of crashes if it has not recovered from them, otherwise None.
 
         `app` is the definition that the instance runs, or will run next. An instance in a crash loop is running most of
@@ -142,7 +142,7 @@ class Crashes:
         return series if self._instances.age(instance.task) < seconds_to_recover else None
 
 
-def verb(series: CrashSeries) -> str:
+def describe_crash_kind(series: CrashSeries) -> str:
     """Return what happened at the last crash, as a verb phrase such as "failed to launch"."""
     if series.kind is CrashKind.NOT_LAUNCHED:
         return "failed to launch"
@@ -151,7 +151,7 @@ def verb(series: CrashSeries) -> str:
     return "exited" if series.exit_status == 0 else "crashed"
 
 
-def ending(series: CrashSeries) -> str:
+def describe_crash_cause(series: CrashSeries) -> str:
     """Return the cause of the last crash, such as "exit status 1".
 
     Running out of memory takes precedence over the exit status, which would only show that the task was killed.
@@ -163,11 +163,11 @@ def ending(series: CrashSeries) -> str:
     return series.message
 
 
-def _describe(series: CrashSeries) -> str:
+def _describe_last_crash(series: CrashSeries) -> str:
     """Return a line for the app's history, such as "instance crashed on host1, exit status 1"."""
     subject = f"container {series.task.container}" if series.task.container else "instance"
-    separator = ":" if ending(series) == series.message else ","
-    return f"{subject} {verb(series)} on {series.task.host}{separator} {ending(series)}"
+    separator = ":" if describe_crash_cause(series) == series.message else ","
+    return f"{subject} {describe_crash_kind(series)} on {series.task.host}{separator} {describe_crash_cause(series)}"
 
 
 def _has_lost_docker(app: RunSpec, task: InstanceTask, exit_status: int | None) -> bool:
@@ -179,7 +179,7 @@ def _has_lost_docker(app: RunSpec, task: InstanceTask, exit_status: int | None) 
     return is_in_docker and task.started_at is not None and exit_status == _DOCKER_FAILED
 
 
-def _exceeded_mem(app: RunSpec, task: InstanceTask) -> float | None:
+def _find_exceeded_mem_limit(app: RunSpec, task: InstanceTask) -> float | None:
     """Return the task's `mem` limit if it was killed for exceeding it, otherwise None."""
     if task.status is None or task.status.reason is not _Reason.REASON_CONTAINER_LIMITATION_MEMORY:
         return None
@@ -188,7 +188,7 @@ def _exceeded_mem(app: RunSpec, task: InstanceTask) -> float | None:
     return app.mem
 
 
-def _kind(task: InstanceTask, status: TaskStatus) -> CrashKind | None:
+def _classify_crash(task: InstanceTask, status: TaskStatus) -> CrashKind | None:
     """Return the kind of crash that the task's final status reports, or None if it is not a crash."""
     if is_host_stopping(status) or docker_down.marks_status(status):
         return None

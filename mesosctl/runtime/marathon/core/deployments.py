@@ -90,13 +90,15 @@ def plan(
     """
     before, after = run_specs(original), run_specs(target)
     steps = [
-        [_on("StopApplication", spec) for id, spec in before.items() if id not in after],
-        [_on("StartApplication", spec) for id, spec in after.items() if id not in before],
+        [_make_action("StopApplication", spec) for id, spec in before.items() if id not in after],
+        [_make_action("StartApplication", spec) for id, spec in after.items() if id not in before],
     ]
 
-    changes = {id: _action(old, new, stale) for id, (old, new) in touched(original, target).items() if new}
+    changes = {id: _choose_action_name(old, new, stale) for id, (old, new) in touched(original, target).items() if new}
     for independent_ids in dependency_order(target):
-        steps.append([_on(name, after[id]) for id in independent_ids if id in changes and (name := changes[id])])
+        steps.append(
+            [_make_action(name, after[id]) for id in independent_ids if id in changes and (name := changes[id])]
+        )
 
     return Deployment(
         id=id,
@@ -108,11 +110,11 @@ def plan(
     )
 
 
-def _on(name: str, spec: RunSpec) -> Action:
+def _make_action(name: str, spec: RunSpec) -> Action:
     return Action(name, spec.id, pod=isinstance(spec, Pod))
 
 
-def _action(before: RunSpec | None, after: RunSpec, stale: Callable[[RunSpec], bool]) -> str | None:
+def _choose_action_name(before: RunSpec | None, after: RunSpec, stale: Callable[[RunSpec], bool]) -> str | None:
     """Return the name of the action that starts or replaces an app's instances, or None if the app needs none."""
     if before is None:
         return "ScaleApplication"
@@ -124,7 +126,7 @@ def _action(before: RunSpec | None, after: RunSpec, stale: Callable[[RunSpec], b
     return "ScaleApplication" if before.instances != after.instances else None
 
 
-def reverted(root: Group, deployment: Deployment, existing: Callable[[RunSpec], VolumeSizes]) -> Group:
+def revert_deployment(root: Group, deployment: Deployment, existing: Callable[[RunSpec], VolumeSizes]) -> Group:
     """Return the tree `root` with the changes of a deployment undone.
 
     Groups that the deployment created are removed if they are empty. Volumes that it enlarged or added are kept;
@@ -176,13 +178,13 @@ class _Run:
         """The number of the current step, counted from 1. It is 0 until the deployment is stored."""
         self.busy: set[str] = set()
         """The ids of the apps in the current step that are not done yet."""
-        self.before = _specs_in(deployment.original, self.affected)
-        self.after = _specs_in(deployment.target, self.affected)
+        self.before = _find_specs(deployment.original, self.affected)
+        self.after = _find_specs(deployment.target, self.affected)
         self.begun: dict[str, str] = {}
         """The name of the latest action that has begun for each app, by app id."""
 
 
-def _specs_in(root: Group, ids: Collection[str]) -> dict[str, RunSpec]:
+def _find_specs(root: Group, ids: Collection[str]) -> dict[str, RunSpec]:
     """Return the definitions of those of the given apps and pods that exist in the tree, by id."""
     return {id: spec for id in ids if (spec := find_spec(root, id)) is not None}
 
@@ -225,11 +227,11 @@ class Deployments:
         run = self._runs.get(deployment_id)
         return run.deployment if run else None
 
-    def locking(self, app_ids: Collection[str]) -> tuple[str, ...]:
+    def find_locking_ids(self, app_ids: Collection[str]) -> tuple[str, ...]:
         """Return the ids of the deployments that lock any of these apps."""
         return tuple(dict.fromkeys(self._lock[id].deployment.id for id in app_ids if id in self._lock))
 
-    def turn(self, app_id: str) -> AppTurn | None:
+    def find_turn(self, app_id: str) -> AppTurn | None:
         """Return the app's part in the deployment that locks it, or None if it is not locked."""
         run = self._lock.get(app_id)
         if run is None:
@@ -251,7 +253,7 @@ class Deployments:
         """Start the first step of a deployment that has been stored, unless it was cancelled meanwhile."""
         run = self._runs.get(deployment_id)
         if run and not run.step:
-            self._next(run)
+            self._begin_next_step(run)
 
     def cancel(self, deployment_id: str, reason: str) -> None:
         """End a deployment and leave its apps as they are."""
@@ -259,7 +261,7 @@ class Deployments:
         if run.step:
             self._publish(events.deployment_step_failure(run.deployment, run.deployment.steps[run.step - 1]))
         self._publish(events.deployment_failed(run.deployment, reason))
-        self._end(run)
+        self._end_run(run)
 
     def desired_state(self, app_id: str) -> DesiredState | None:
         """Return the app's desired state in the current step of the deployment that locks it, or None if none does."""
@@ -278,15 +280,15 @@ class Deployments:
                     after, after.instances, replace=True, since=run.since, kills=kills, count_before=count_before
                 )
             case None if before:
-                return _before_its_turn(before, after)
+                return _compute_state_before_turn(before, after)
             case "StopApplication" if before:
                 return DesiredState(before, 0, remove=True)
 
         # A new app gets no instance before its dependencies are up. After a failover it may already have some, and
         # repeating the first steps must not kill them.
-        return DesiredState(_either(before, after), 0, keep=True)
+        return DesiredState(_pick_existing_spec(before, after), 0, keep=True)
 
-    def done(self, app_id: str) -> None:
+    def on_app_done(self, app_id: str) -> None:
         """Note that the app has reached its desired state, and begin the next step if the current one is complete."""
         run = self._lock.get(app_id)
         # An app that awaits its turn also reaches its desired state. That must not advance the deployment.
@@ -298,13 +300,13 @@ class Deployments:
             self._stopped(app_id)
         if not run.busy:
             self._publish(events.deployment_step_success(run.deployment, run.deployment.steps[run.step - 1]))
-            self._next(run)
+            self._begin_next_step(run)
 
-    def _next(self, run: _Run) -> None:
+    def _begin_next_step(self, run: _Run) -> None:
         """Begin the next step, or finish the deployment after its last one."""
         deployment = run.deployment
         if run.step == len(deployment.steps):
-            self._end(run)
+            self._end_run(run)
             self._finished(deployment)
             self._publish(events.deployment_success(deployment))
             return
@@ -317,7 +319,7 @@ class Deployments:
             run.begun[action.app] = action.name
             self._changed(action.app)
 
-    def _end(self, run: _Run) -> None:
+    def _end_run(self, run: _Run) -> None:
         """Forget a finished or cancelled deployment, unlock its apps, and remove it from the store."""
         del self._runs[run.deployment.id]
         for app_id in run.affected:
@@ -328,10 +330,10 @@ class Deployments:
         self._effects.persist((DeploymentRemoved(run.deployment.id),), lambda: None)
 
     def _publish(self, event: events.Event) -> None:
-        self._effects.publish(events.stamped(event, self._clock.now()))
+        self._effects.publish(events.add_timestamp(event, self._clock.now()))
 
 
-def _before_its_turn(before: RunSpec, after: RunSpec | None) -> DesiredState:
+def _compute_state_before_turn(before: RunSpec, after: RunSpec | None) -> DesiredState:
     """Return the desired state of an existing app whose step has not begun.
 
     The app keeps its instances, but gets no new ones that the deployment would only take away again. This matters in a
@@ -343,7 +345,7 @@ def _before_its_turn(before: RunSpec, after: RunSpec | None) -> DesiredState:
     return DesiredState(after if is_rollback else before, min(before.instances, after.instances), keep=True)
 
 
-def _either(before: RunSpec | None, after: RunSpec | None) -> RunSpec:
+def _pick_existing_spec(before: RunSpec | None, after: RunSpec | None) -> RunSpec:
     """Return the definition after the deployment or, if the app is being removed, the one before."""
     spec = after or before
     assert spec is not None

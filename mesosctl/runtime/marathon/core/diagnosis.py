@@ -17,7 +17,7 @@ import msgspec
 
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.agent_watch import AgentWatch
-from mesosctl.runtime.marathon.core.crashes import Crashes, ending, verb
+from mesosctl.runtime.marathon.core.crashes import Crashes, describe_crash_cause, describe_crash_kind
 from mesosctl.runtime.marathon.core.deployments import AppTurn
 from mesosctl.runtime.marathon.core.fallbacks import is_fallback
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
@@ -27,15 +27,15 @@ from mesosctl.runtime.marathon.core.obstacles import (
     STOP_OLD_FIRST,
     DeclinedOffer,
     Obstacle,
-    no_room,
-    obstacle,
-    stopped_docker,
+    find_docker_obstacle,
+    find_obstacle,
+    make_no_room_obstacle,
 )
 from mesosctl.runtime.marathon.core.port_checks import PortChecks
 from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks
 from mesosctl.runtime.marathon.core.room import RoomForApp
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Goal, Instance
-from mesosctl.runtime.marathon.core.symptoms import Symptoms, describe_unserved, unserved
+from mesosctl.runtime.marathon.core.symptoms import Symptoms, describe_unserved, find_unserved_url
 from mesosctl.shared.marathon_model import Pod, RunSpec, config_version, seconds, version_text
 from mesosctl.shared.marathon_model.answers.diagnosis import (
     AppStatus,
@@ -125,20 +125,22 @@ class Diagnoser:
         self._may_serve = may_serve
         self._symptoms = Symptoms(clock, instances, health, ports, definition, ready)
 
-    def of(self, app: RunSpec, *, turn: AppTurn | None, connected: bool, urls: tuple[AppUrl, ...] = ()) -> Diagnosis:
+    def diagnose(
+        self, app: RunSpec, *, turn: AppTurn | None, connected: bool, urls: tuple[AppUrl, ...] = ()
+    ) -> Diagnosis:
         """Return the app's status, its cause, and the details behind them.
 
         `turn` is the app's part in a deployment, if one locks it. `connected` tells whether Marathon is connected to a
         master. If several problems exist, the status reports the first of these: crashes, instances that cannot be
         placed, absent agents, failing health checks.
         """
-        instances = self._instances.of_app(app.id)
+        instances = self._instances.list_by_app(app.id)
         active = [instance for instance in instances if instance.goal is Goal.RUNNING and not is_fallback(instance)]
-        counts = self._counts(app, active)
-        failing = self._failing(app, active)
-        waiting = self._without_room(active, turn) if connected else None
-        waiting = waiting or self._waiting(app, active, counts, connected)
-        unhealthy = self._unhealthy(active)
+        counts = self._count_instances(app, active)
+        failing = self._diagnose_crashes(app, active)
+        waiting = self._diagnose_blocked_resizes(active, turn) if connected else None
+        waiting = waiting or self._diagnose_waiting(app, active, counts, connected)
+        unhealthy = self._diagnose_unhealthy(active)
         absent = list(filter(self._agents.is_absent, active))
 
         # Once the backoff is over and nothing runs that could crash, earlier crashes are not what holds the app up.
@@ -147,15 +149,15 @@ class Diagnoser:
         elif waiting:
             cause = _Cause(AppStatus.WAITING, waiting.obstacle.cause, waiting.obstacle.message)
         elif absent:
-            message = f"it ran on {_names(_hosts(absent))}, from which the new leading master has not heard"
+            message = f"it ran on {_join_names(_list_hosts(absent))}, from which the new leading master has not heard"
             cause = _Cause(AppStatus.WAITING, "unreachable", message)
         elif unhealthy:
-            message = _with_error(f"the health check fails on {_names(unhealthy.hosts)}", unhealthy.error)
+            message = _append_error(f"the health check fails on {_join_names(unhealthy.hosts)}", unhealthy.error)
             cause = _Cause(AppStatus.UNHEALTHY, "health-check", message)
         else:
-            cause = _without_trouble(counts, urls, is_deploying=bool(turn))
+            cause = _diagnose_without_problems(counts, urls, is_deploying=bool(turn))
 
-        if cause.status is AppStatus.RUNNING and (dead_vip := self._ports.dead_vip(app)):
+        if cause.status is AppStatus.RUNNING and (dead_vip := self._ports.find_dead_vip(app)):
             cause = _Cause(AppStatus.UNSERVED, PORT_CLOSED, dead_vip.reason)
         if cause.status is AppStatus.SUSPENDED and app.labels.get(SUSPENDED) == BY_RESTORE:
             cause = _Cause(AppStatus.WAITING, "held", "it is held stopped for an unfinished `restore --app`")
@@ -175,11 +177,13 @@ class Diagnoser:
             replaced=self._list_replaced(app, instances),
         )
 
-        symptoms = self._symptoms.of(app, diagnosis, waiting.obstacle if waiting else None, turn, connected=connected)
+        symptoms = self._symptoms.measure(
+            app, diagnosis, waiting.obstacle if waiting else None, turn, connected=connected
+        )
         if turn is None:
             return _replace(diagnosis, symptoms=symptoms)
         is_stuck = release_failure(symptoms, since=turn.deployment.version) is not None
-        progress = self._progress(app, turn, active, failing, waiting)
+        progress = self._measure_progress(app, turn, active, failing, waiting)
         return _replace(diagnosis, symptoms=symptoms, deploying=_replace(progress, stuck=is_stuck))
 
     def _list_replaced(self, app: RunSpec, instances: Sequence[Instance]) -> tuple[ReplacedTask, ...]:
@@ -193,11 +197,11 @@ class Diagnoser:
                 unreachable_since=version_text(instance.lost_at),
                 given_up=instance.goal is Goal.DECOMMISSIONED,
             )
-            for instance in (*inactive, *self._replaced.of_app(app.id))
+            for instance in (*inactive, *self._replaced.list_by_app(app.id))
             if instance.agent
         )
 
-    def _progress(
+    def _measure_progress(
         self,
         app: RunSpec,
         turn: AppTurn,
@@ -212,13 +216,13 @@ class Diagnoser:
         pending = [instance for instance in new if not self._ready(instance)]
 
         if turn.waits_for:
-            step = _NextStep(WaitsFor.OTHER_APPS, f"waiting for {_names(sorted(turn.waits_for))}")
+            step = _NextStep(WaitsFor.OTHER_APPS, f"waiting for {_join_names(sorted(turn.waits_for))}")
         elif failing and failing.details.current:
             step = _NextStep(WaitsFor.CRASHES, failing.cause.message)
         elif waiting:
             step = _NextStep(WaitsFor.PLACEMENT, waiting.obstacle.message)
         else:
-            step = self._next_step(app, pending)
+            step = self._find_next_step(app, pending)
 
         ready, serving = len(new) - len(pending), sum(map(self._is_serving, old))
         goal = "healthy" if app.checked else "running"
@@ -246,7 +250,7 @@ class Diagnoser:
     def _is_running(self, instance: Instance) -> bool:
         return instance.condition is Condition.RUNNING and not self._agents.is_absent(instance)
 
-    def _next_step(self, app: RunSpec, pending: Sequence[Instance]) -> _NextStep:
+    def _find_next_step(self, app: RunSpec, pending: Sequence[Instance]) -> _NextStep:
         """Return what a deployment is waiting for, given that its instances neither crash nor lack an agent.
 
         `pending` are the new instances that have a task but are not ready yet.
@@ -254,12 +258,12 @@ class Diagnoser:
         running = [instance for instance in pending if instance.condition is Condition.RUNNING]
         if not_yet_healthy := [instance for instance in running if app.checked and not self._health.healthy(instance)]:
             error = next(filter(None, map(self._health.last_error, not_yet_healthy)), "")
-            return _NextStep(WaitsFor.HEALTH_CHECK, _with_error("waiting for the health check", error), error)
+            return _NextStep(WaitsFor.HEALTH_CHECK, _append_error("waiting for the health check", error), error)
         if running:
             error = next(filter(None, map(self._readiness.last_error, running)), "")
-            return _NextStep(WaitsFor.READINESS_CHECK, _with_error("waiting for the readiness check", error))
+            return _NextStep(WaitsFor.READINESS_CHECK, _append_error("waiting for the readiness check", error))
 
-        instances = self._instances.of_app(app.id)
+        instances = self._instances.list_by_app(app.id)
         leaving = sum(instance.goal is not Goal.RUNNING for instance in instances if instance.task)
         if leaving and not pending:
             noun = "instance" if leaving == 1 else "instances"
@@ -268,7 +272,7 @@ class Diagnoser:
             return _NextStep(WaitsFor.LAUNCH, "reserving more resources")
         return _NextStep(WaitsFor.LAUNCH, "waiting for instances to start")
 
-    def _counts(self, app: RunSpec, active: Sequence[Instance]) -> InstanceCounts:
+    def _count_instances(self, app: RunSpec, active: Sequence[Instance]) -> InstanceCounts:
         """Count the app's desired, running, healthy and old instances. Only new ones count as running or healthy."""
         launched = [instance for instance in active if instance.task]
         new = [instance for instance in launched if config_version(instance.app) == config_version(app)]
@@ -276,7 +280,7 @@ class Diagnoser:
         healthy = sum(self._health.healthy(instance) is True for instance in running) if app.checked else None
         return InstanceCounts(app.instances, len(running), healthy, len(launched) - len(new))
 
-    def _failing(self, current_app: RunSpec, active: Sequence[Instance]) -> _Failing | None:
+    def _diagnose_crashes(self, current_app: RunSpec, active: Sequence[Instance]) -> _Failing | None:
         """Summarize the crashes from which active instances have not recovered. Return None if there are none.
 
         `current_app` is the app's current definition. If instances of that configuration crash, the crashes of old
@@ -285,7 +289,7 @@ class Diagnoser:
         ongoing_series, delay = [], 0.0
         for instance in active:
             app = instance.app if instance.task else self._definition(instance)
-            if series := self._crashes.ongoing(instance, app, self._health.healthy(instance)):
+            if series := self._crashes.find_ongoing_series(instance, app, self._health.healthy(instance)):
                 ongoing_series.append(series)
                 delay = max(delay, 0.0 if instance.task else self._launcher.delay(app))
         if not ongoing_series:
@@ -315,15 +319,15 @@ class Diagnoser:
             instance=last.task.instance,
             container=last.task.container,
             out_of_memory=last.exceeded_mem is not None,
-            ending=ending(last),
+            ending=describe_crash_cause(last),
             in_a_row=max(series.crashes for series in ongoing_series),
             current=bool(current_series),
             reason=_describe_crashes(last, crashes, elapsed, is_mixed=is_mixed),
         )
-        message = f"{details.reason}, next start in {duration(next_start)}" if next_start else details.reason
+        message = f"{details.reason}, next start in {format_duration(next_start)}" if next_start else details.reason
         return _Failing(_Cause(AppStatus.FAILING, last.kind.value, message), details)
 
-    def _waiting(
+    def _diagnose_waiting(
         self, app: RunSpec, active: Sequence[Instance], counts: InstanceCounts, connected: bool
     ) -> _Unplaced | None:
         """Explain why instances are still in the launch queue or are unreachable. Return None if there are none.
@@ -333,8 +337,8 @@ class Diagnoser:
         """
         queued = [instance for instance in active if instance.task is None]
         lost = [instance for instance in active if instance.condition is Condition.UNREACHABLE]
-        declined, seconds_ready = self._launcher.declined(app.id), self._launcher.seconds_ready(app.id)
-        refusal = self._refusal_to_launch(queued) if queued else None
+        declined, seconds_ready = self._launcher.list_declined_offers(app.id), self._launcher.seconds_ready(app.id)
+        refusal = self._find_refusal_to_launch(queued) if queued else None
         expects_offer = not declined or all(map(self._launcher.resizer.is_growing, queued))
         is_merely_starting = seconds_ready is None or (connected and expects_offer and seconds_ready < OFFER_SECONDS)
         if is_merely_starting and not refusal:
@@ -345,19 +349,19 @@ class Diagnoser:
         waiting = [*queued, *lost]
         # An instance with a volume, or else an unreachable one, waits for one particular agent.
         bound = [instance for instance in waiting if instance.reservation] or lost
-        hosts = _hosts(bound)
+        hosts = _list_hosts(bound)
         if not connected:
             blocked = Obstacle("no-master", "Marathon is not connected to a master")
         elif refusal:
             blocked, hosts = refusal, ()
-        elif reinstalled_hosts := _hosts(list(filter(self._agents.has_successor, bound))):
+        elif reinstalled_hosts := _list_hosts(list(filter(self._agents.has_successor, bound))):
             # Unlike an unreachable agent, such a host is not worth waiting for.
-            message = f"its volume was on {_names(reinstalled_hosts)}, which came back as a new agent without it"
+            message = f"its volume was on {_join_names(reinstalled_hosts)}, which came back as a new agent without it"
             blocked, hosts = Obstacle("volume", message), reinstalled_hosts
         elif bound:
-            blocked = stopped_docker(declined) or _absent_agents(bound[0], hosts, declined)
+            blocked = find_docker_obstacle(declined) or _explain_wait_for_agents(bound[0], hosts, declined)
         else:
-            blocked = self._obstacle_in_offers(app, queued[0], declined)
+            blocked = self._find_obstacle_in_offers(app, queued[0], declined)
             if counts.old and self._fits_in_place_of_old(app, active, declined):
                 message = f"{blocked.message}; the old instances still hold their resources"
                 blocked = blocked._replace(message=message, fix=STOP_OLD_FIRST)
@@ -375,16 +379,16 @@ class Diagnoser:
 
     def _explain_lost_hosts(self, app: RunSpec, active: Sequence[Instance], blocked: Obstacle) -> Obstacle:
         """Return the obstacle, reworded if the waiting instances are replacements for tasks on unreachable hosts."""
-        fallbacks = filter(is_fallback, self._instances.of_app(app.id))
+        fallbacks = filter(is_fallback, self._instances.list_by_app(app.id))
         # The obstacle of a release may lie in its new definition, so the tasks of an earlier one do not explain it.
         lost = [instance for instance in fallbacks if config_version(instance.app) == config_version(app)]
-        if not (hosts := _hosts(lost)):
+        if not (hosts := _list_hosts(lost)):
             return blocked
 
         is_ = "is" if len(hosts) == 1 else "are"
-        message = f"it ran on {_names(hosts)}, which {is_} unreachable"
+        message = f"it ran on {_join_names(hosts)}, which {is_} unreachable"
         if not any(instance.task and instance.task.started_at for instance in lost):
-            message = f"it was sent to {_names(hosts)}, which {is_} unreachable"
+            message = f"it was sent to {_join_names(hosts)}, which {is_} unreachable"
         else:
             message += "; its task may still be running there"
         if any(map(self._may_serve, lost)) and not any(map(self._ready, filter(self._is_running, active))):
@@ -393,7 +397,7 @@ class Diagnoser:
         reason = "no other agent meets its constraints" if blocked.cause == "constraint" else blocked.message
         return blocked._replace(message=f"{message}; it cannot be replaced yet: {reason}")
 
-    def _without_room(self, active: Sequence[Instance], turn: AppTurn | None) -> _Unplaced | None:
+    def _diagnose_blocked_resizes(self, active: Sequence[Instance], turn: AppTurn | None) -> _Unplaced | None:
         """Report the instances with volumes whose reservations cannot grow to fit the new definition.
 
         Such an instance can neither start nor be replaced. Return None if there is none.
@@ -406,12 +410,12 @@ class Diagnoser:
             if (known_obstacle := resizer.obstacle(instance)) and (is_due or instance.task is None):
                 blocked.append((instance, known_obstacle))
             elif is_due and instance.agent and resizer.seconds_waited(instance) >= OFFER_SECONDS:
-                blocked.append((instance, no_room(instance.agent.host)))
+                blocked.append((instance, make_no_room_obstacle(instance.agent.host)))
         if not blocked:
             return None
 
         first, cause = blocked[0]
-        hosts = _hosts([instance for instance, _ in blocked])
+        hosts = _list_hosts([instance for instance, _ in blocked])
         details = WaitingInstances(
             instances=len(blocked),
             seconds=self._seconds_since(max(began, first.since)),
@@ -430,25 +434,25 @@ class Diagnoser:
         offers, placed = (refusal.offer for refusal in declined), self._instances.placement(app)
         return RoomForApp(self._launcher.matcher, app, offers, placed, self._clock.now()).suffices(1, without=old)
 
-    def _obstacle_in_offers(self, app: RunSpec, instance: Instance, declined: Sequence[DeclinedOffer]) -> Obstacle:
+    def _find_obstacle_in_offers(self, app: RunSpec, instance: Instance, declined: Sequence[DeclinedOffer]) -> Obstacle:
         """Return why none of the agents' offers fits the queued instance."""
         if not declined:
             return Obstacle("no-offers", "no agent offers resources: all are full, drained or down")
         spec = self._definition(instance)
-        return obstacle(spec, declined, self._instances.placement(spec), self._launcher.roles(spec))
+        return find_obstacle(spec, declined, self._instances.placement(spec), self._launcher.roles(spec))
 
-    def _refusal_to_launch(self, queued: Sequence[Instance]) -> Obstacle | None:
+    def _find_refusal_to_launch(self, queued: Sequence[Instance]) -> Obstacle | None:
         """Return why Marathon itself refuses to launch these instances whatever the agents offer, or None."""
         spec = self._definition(queued[0])
         if reason := self._launcher.set_aside_reason(spec):
             return Obstacle("set-aside", reason)
-        if problem := self._launcher.secret_problem(spec):
+        if problem := self._launcher.find_secret_problem(spec):
             return Obstacle("secret", problem)
         if hold := next((instance.hold for instance in queued if instance.hold), None):
             return Obstacle("held", f"it is held stopped for {hold.reason}")
         return None
 
-    def _unhealthy(self, active: Sequence[Instance]) -> UnhealthyInstances | None:
+    def _diagnose_unhealthy(self, active: Sequence[Instance]) -> UnhealthyInstances | None:
         """Summarize the running instances that fail their health checks. Return None if there are none."""
         running = (instance for instance in active if instance.condition is Condition.RUNNING)
         failing = [instance for instance in running if self._health.healthy(instance) is False]
@@ -456,14 +460,14 @@ class Diagnoser:
             return None
         error = self._health.last_error(failing[0])
         return UnhealthyInstances(
-            instances=len(failing), hosts=_hosts(failing), error=error, task_id=failing[0].task_id
+            instances=len(failing), hosts=_list_hosts(failing), error=error, task_id=failing[0].task_id
         )
 
     def _seconds_since(self, moment: float) -> int:
         return max(0, round(self._clock.now() - moment))
 
 
-def _without_trouble(counts: InstanceCounts, urls: Sequence[AppUrl], *, is_deploying: bool) -> _Cause:
+def _diagnose_without_problems(counts: InstanceCounts, urls: Sequence[AppUrl], *, is_deploying: bool) -> _Cause:
     """Return the status of an app none of whose instances is crashing, waiting or unhealthy."""
     if is_deploying:
         return _Cause(AppStatus.DEPLOYING)
@@ -472,22 +476,23 @@ def _without_trouble(counts: InstanceCounts, urls: Sequence[AppUrl], *, is_deplo
     ready = counts.running if counts.healthy is None else counts.healthy
     if ready + counts.old < counts.desired:
         return _Cause(AppStatus.STARTING)
-    if url := unserved(urls):
+    if url := find_unserved_url(urls):
         return _Cause(AppStatus.UNSERVED, url.reason, describe_unserved(url))
     return _Cause(AppStatus.RUNNING)
 
 
 def _describe_crashes(last: CrashSeries, crashes: int, elapsed: int, *, is_mixed: bool) -> str:
     """Return a summary of the crashes, such as "crashed 3 times in 40 s, exit status 1"."""
-    often = "once" if crashes == 1 else f"{crashes} times in {duration(elapsed)}"
+    often = "once" if crashes == 1 else f"{crashes} times in {format_duration(elapsed)}"
     if is_mixed:
-        return f"failed {often} in different ways, last {verb(last)} on {last.task.host}: {ending(last)}"
+        kind, cause = describe_crash_kind(last), describe_crash_cause(last)
+        return f"failed {often} in different ways, last {kind} on {last.task.host}: {cause}"
     if last.kind is CrashKind.EXITED:
-        return f"{verb(last)} {often}, {ending(last)}"
-    return f"{verb(last)} {often}, last on {last.task.host}: {ending(last)}"
+        return f"{describe_crash_kind(last)} {often}, {describe_crash_cause(last)}"
+    return f"{describe_crash_kind(last)} {often}, last on {last.task.host}: {describe_crash_cause(last)}"
 
 
-def _absent_agents(instance: Instance, hosts: Sequence[str], declined: Sequence[DeclinedOffer]) -> Obstacle:
+def _explain_wait_for_agents(instance: Instance, hosts: Sequence[str], declined: Sequence[DeclinedOffer]) -> Obstacle:
     """Return the obstacle for instances that each wait for one particular agent.
 
     Such an instance either has a volume on that agent, or has an unreachable task there. `instance` is one of them, and
@@ -496,7 +501,7 @@ def _absent_agents(instance: Instance, hosts: Sequence[str], declined: Sequence[
     does, is_ = ("does", "is") if len(hosts) == 1 else ("do", "are")
     if not instance.reservation:
         risk = "its task may still be running there, and a restart, release or kill would then start a second copy"
-        return Obstacle("unreachable", f"it ran on {_names(hosts)}, which {is_} unreachable; {risk}")
+        return Obstacle("unreachable", f"it ran on {_join_names(hosts)}, which {is_} unreachable; {risk}")
 
     if instance.task:
         why = f"{is_} unreachable"
@@ -505,23 +510,23 @@ def _absent_agents(instance: Instance, hosts: Sequence[str], declined: Sequence[
     else:
         # Without a task there, Marathon gets no news of the agent other than its offers.
         why = f"{is_} unreachable or {does} not offer it"
-    return Obstacle("volume", f"its volume is on {_names(hosts)}, which {why}")
+    return Obstacle("volume", f"its volume is on {_join_names(hosts)}, which {why}")
 
 
-def _with_error(text: str, error: str) -> str:
+def _append_error(text: str, error: str) -> str:
     return f"{text}: {error}" if error else text
 
 
-def _hosts(instances: Sequence[Instance]) -> tuple[str, ...]:
+def _list_hosts(instances: Sequence[Instance]) -> tuple[str, ...]:
     return tuple(sorted({instance.agent.host for instance in instances if instance.agent}))
 
 
-def _names(names: Sequence[str]) -> str:
+def _join_names(names: Sequence[str]) -> str:
     """Join the first three names with commas, and add how many more there are."""
     return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
 
 
-def duration(elapsed: int) -> str:
+def format_duration(elapsed: int) -> str:
     """Format seconds for people, in the largest unit of which there are at least two, such as "5 min"."""
     for size, unit in ((86400, "d"), (3600, "h"), (60, "min")):
         if elapsed >= 2 * size:

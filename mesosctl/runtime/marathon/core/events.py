@@ -108,7 +108,7 @@ def health_check(app: App, check: AppHealthCheck, *, added: bool) -> Event:
     }
 
 
-def changed_checks(deployment: Deployment) -> Iterator[Event]:
+def make_health_check_events(deployment: Deployment) -> Iterator[Event]:
     """Yield one event for each health check that a deployment removes or adds."""
     for app_id in deployment.affected:
         before, after = find_app(deployment.original, app_id), find_app(deployment.target, app_id)
@@ -144,39 +144,39 @@ def group_change_success(group_id: str, version: str) -> Event:
 
 
 def deployment_info(deployment: Deployment, step: Step) -> Event:
-    return {"plan": _plan(deployment), "currentStep": _step(step), "eventType": "deployment_info"}
+    return {"plan": _render_plan(deployment), "currentStep": _render_step(step), "eventType": "deployment_info"}
 
 
 def deployment_step_success(deployment: Deployment, step: Step) -> Event:
-    return {"plan": _plan(deployment), "currentStep": _step(step), "eventType": "deployment_step_success"}
+    return {"plan": _render_plan(deployment), "currentStep": _render_step(step), "eventType": "deployment_step_success"}
 
 
 def deployment_step_failure(deployment: Deployment, step: Step) -> Event:
-    return {"plan": _plan(deployment), "currentStep": _step(step), "eventType": "deployment_step_failure"}
+    return {"plan": _render_plan(deployment), "currentStep": _render_step(step), "eventType": "deployment_step_failure"}
 
 
 def deployment_success(deployment: Deployment) -> Event:
-    return {"id": deployment.id, "plan": _plan(deployment), "eventType": "deployment_success"}
+    return {"id": deployment.id, "plan": _render_plan(deployment), "eventType": "deployment_success"}
 
 
 def deployment_failed(deployment: Deployment, reason: str) -> Event:
-    return {"id": deployment.id, "plan": _plan(deployment), "reason": reason, "eventType": "deployment_failed"}
+    return {"id": deployment.id, "plan": _render_plan(deployment), "reason": reason, "eventType": "deployment_failed"}
 
 
-def _step(step: Step) -> dict[str, Any]:
+def _render_step(step: Step) -> dict[str, Any]:
     return {"actions": [action.json() for action in step.actions]}
 
 
-def _plan(deployment: Deployment) -> dict[str, Any]:
+def _render_plan(deployment: Deployment) -> dict[str, Any]:
     return {
         "id": deployment.id,
         "original": deployment.original,
         "target": deployment.target,
-        "steps": [_step(step) for step in deployment.steps],
+        "steps": [_render_step(step) for step in deployment.steps],
         "version": deployment.version,
     }
 
 
-def stamped(event: Event, now: float) -> Event:
+def add_timestamp(event: Event, now: float) -> Event:
     """Return a copy of the event with `now` as its `timestamp`."""
     return {**event, "timestamp": version_text(now)}

@@ -23,9 +23,9 @@ from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
 from mesosctl.shared.marathon_model import RunSpec, config_version
 from mesosctl.shared.marathon_model.stated_strategy import states_strategy
 
-_LOOK_SECONDS = 3.0
+_OFFER_WAIT_SECONDS = 3.0
 """How long to wait for offers first, because a new instance that fits beside the old ones costs no capacity."""
-_LOOKS_WITHOUT_OFFERS = 3
+_WAITS_WITHOUT_OFFERS = 3
 """How many times as long to wait if no offer has arrived. The cluster may be full, or a revive may be pending."""
 _TIMER_SLACK = 0.01
 _MOST_CANDIDATES = 20
@@ -46,7 +46,7 @@ class GivingWay:
         self._launcher = launcher
         self._view = view
         self._reconcile = reconcile
-        self._looks: dict[str, Timer] = {}
+        self._recheck_timers: dict[str, Timer] = {}
 
     def choose(self, desired: DesiredState, seconds_connected: float) -> Instance | None:
         """Return the old instance to stop now so that a new one fits, or None if none should be stopped.
@@ -58,22 +58,24 @@ class GivingWay:
         if not desired.replace or app.resident or states_strategy(app) or not self._instances.count_waiting(app.id):
             return None
 
-        if timer := self._looks.get(app.id):
+        if timer := self._recheck_timers.get(app.id):
             timer.cancel()
         # A declined offer changes no instance, so without this timer nothing would cause the app to be examined again.
-        self._looks[app.id] = self._clock.after(_LOOK_SECONDS + _TIMER_SLACK, partial(self._look_again, app.id))
+        self._recheck_timers[app.id] = self._clock.after(
+            _OFFER_WAIT_SECONDS + _TIMER_SLACK, partial(self._recheck_app, app.id)
+        )
 
-        offers = [declined.offer for declined in self._launcher.declined(app.id)]
+        offers = [declined.offer for declined in self._launcher.list_declined_offers(app.id)]
         since_backoff = self._launcher.seconds_ready(app.id) or 0.0
         waited = min(seconds_connected, since_backoff, self._instances.seconds_unchanged(app.id))
-        if waited < _LOOK_SECONDS * (1 if offers else _LOOKS_WITHOUT_OFFERS):
+        if waited < _OFFER_WAIT_SECONDS * (1 if offers else _WAITS_WITHOUT_OFFERS):
             return None
 
         # Stopping an old instance would not help if the new ones cannot run for another reason.
-        if self._has_crashed(app) or self._launcher.set_aside_reason(app) or self._launcher.secret_problem(app):
+        if self._has_crashed(app) or self._launcher.set_aside_reason(app) or self._launcher.find_secret_problem(app):
             return None
 
-        instances = self._instances.of_app(app.id)
+        instances = self._instances.list_by_app(app.id)
         launched = [instance for instance in instances if instance.task and not is_fallback(instance)]
         old = [instance for instance in launched if config_version(instance.app) != config_version(app)]
         new = [instance for instance in launched if config_version(instance.app) == config_version(app)]
@@ -86,18 +88,18 @@ class GivingWay:
             self._launcher.enqueue(app)
             return None
 
-        candidates = self._dispensable(desired, old, len(new))
+        candidates = self._select_dispensable(desired, old, len(new))
         if not candidates or not room.suffices(desired.count - len(new), without=old):
             return None
         return next((instance for instance in candidates if room.suffices(1, without=[instance])), None)
 
-    def _dispensable(self, desired: DesiredState, old: Sequence[Instance], ready: int) -> Sequence[Instance]:
+    def _select_dispensable(self, desired: DesiredState, old: Sequence[Instance], ready: int) -> Sequence[Instance]:
         """Return the old instances of which any one can be stopped while the app stays at most one instance short.
 
         `ready` is the number of ready new instances. In a rollback, the result is often only the instance of the failed
         release, which has never passed its checks.
         """
-        not_serving = [instance for instance in old if not self._serves(instance)]
+        not_serving = [instance for instance in old if not self._is_serving(instance)]
         serving = ready + len(old) - len(not_serving)
         needed = max(1, min(desired.count, desired.count_before) - 1)
         if serving < needed:
@@ -106,13 +108,13 @@ class GivingWay:
 
     def _has_crashed(self, app: RunSpec) -> bool:
         """Return whether a new instance is waiting because it has crashed. No working instance is stopped for it."""
-        series = (instance.crashes for instance in self._instances.of_app(app.id) if instance.task is None)
+        series = (instance.crashes for instance in self._instances.list_by_app(app.id) if instance.task is None)
         return any(crashes and crashes.configuration == config_version(app) for crashes in series)
 
-    def _serves(self, instance: Instance) -> bool:
+    def _is_serving(self, instance: Instance) -> bool:
         is_healthy = not instance.app.checked or bool(self._view.healthy(instance))
         return instance.condition is Condition.RUNNING and is_healthy
 
-    def _look_again(self, app_id: str) -> None:
-        del self._looks[app_id]
+    def _recheck_app(self, app_id: str) -> None:
+        del self._recheck_timers[app_id]
         self._reconcile(app_id)

@@ -39,7 +39,7 @@ from mesosctl.runtime.marathon.core.effects import MarathonEffects, Probe, Probe
 from mesosctl.runtime.marathon.core.host_sight import HostSight
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.structs import Condition, HealthResult, Instance, InstanceTask, ReadinessResult
-from mesosctl.runtime.marathon.core.task_info import run_by_agent
+from mesosctl.runtime.marathon.core.task_info import is_run_by_agent
 from mesosctl.runtime.protocol.tasks import TaskStatus
 from mesosctl.shared.marathon_model import AppHealthCheck, Pod, PortMapping
 
@@ -103,7 +103,7 @@ class HealthChecks:
         watch = self._watched.get(instance.task_id)
         return tuple(watch.results) if watch else (None,) * len(instance.app.healthChecks)
 
-    def shown(self, instance: Instance) -> tuple[HealthResult | None, ...]:
+    def get_results_for_clients(self, instance: Instance) -> tuple[HealthResult | None, ...]:
         """Return the results that the API shows. Unlike `results`, they include failures in the grace period."""
         watch = self._watched.get(instance.task_id)
         if watch is None or not watch.excused:
@@ -113,7 +113,7 @@ class HealthChecks:
     def healthy(self, instance: Instance) -> bool | None:
         """Return whether the instance passes all its checks, or None if that is unknown or it has no checks."""
         if isinstance(instance.app, Pod):
-            return _pod_healthy(instance)
+            return _compute_pod_health(instance)
         results = self.results(instance)
         if any(result is not None and not result.alive for result in results):
             return False
@@ -128,7 +128,7 @@ class HealthChecks:
         if not instance.app.checked:
             return True
         if isinstance(instance.app, Pod):
-            return bool(_pod_healthy(instance))
+            return bool(_compute_pod_health(instance))
 
         watch = self._watched.get(instance.task_id)
         if watch is None:
@@ -166,21 +166,21 @@ class HealthChecks:
             return
 
         # Times count from the task's start. A new leader probes an old task at once, and grants no new grace period.
-        age = self._age(instance)
+        age = self._measure_run_time(instance)
         started = self._clock.monotonic() - age
         watch = self._watched[instance.task_id] = _Watch(len(instance.app.healthChecks), started)
         for number, check in enumerate(instance.app.healthChecks):
-            if not run_by_agent(check):
+            if not is_run_by_agent(check):
                 watch.unheard.add(number)
                 first_delay = min(
                     check.intervalSeconds, _FIRST_AFTER_SECONDS
                 )  # delaySeconds is for agents, as in Marathon
                 self._schedule_probe(watch, instance.task_id, number, max(0.0, first_delay - age))
 
-    def status(self, instance: Instance, status: TaskStatus) -> None:
+    def record_agent_result(self, instance: Instance, status: TaskStatus) -> None:
         """Record the result of the check that the agent runs, if the status update carries one."""
         watch = self._watched.get(instance.task_id)
-        number = next((n for n, check in enumerate(instance.app.healthChecks) if run_by_agent(check)), None)
+        number = next((n for n, check in enumerate(instance.app.healthChecks) if is_run_by_agent(check)), None)
         if watch and number is not None and status.healthy is not None:
             # The agent applies the grace period and the limit of failures, so neither is applied again here.
             self._record_result(instance, watch, number, status.healthy, status.message or "")
@@ -191,13 +191,13 @@ class HealthChecks:
         for timer in watch.timers.values() if watch else ():
             timer.cancel()
 
-    def probed(self, probe: Probe, result: ProbeResult) -> None:
+    def handle_probe_result(self, probe: Probe, result: ProbeResult) -> None:
         """Process the result of a health probe, and schedule the next probe.
 
         A failure within the grace period is only noted for display. A later failure is recorded and published, and may
         lead to the kill of the task.
         """
-        instance = self._instances.of_task(probe.task_id)
+        instance = self._instances.find_by_task(probe.task_id)
         watch = self._watched.get(probe.task_id)
         # The task may have ended while the probe was under way.
         if instance is None or instance.task is None or watch is None:
@@ -208,7 +208,7 @@ class HealthChecks:
         self._schedule_probe(watch, probe.task_id, probe.number, check.intervalSeconds)
         self._mark_heard(instance, watch, probe.number)
 
-        alive = _alive(check, result)
+        alive = _has_probe_passed(check, result)
         # A probe that was under way when the agent was lost says nothing about the task.
         if alive is None or (not result.connected and instance.condition.unreachable):
             return
@@ -218,9 +218,9 @@ class HealthChecks:
         else:
             watch.unconnected.add(probe.number)
 
-        cause = _cause(result)
+        cause = _describe_failure(result)
         # Counting these failures would kill a slow starter every time, before it could become healthy.
-        if not alive and self._in_grace(watch, check, watch.results[probe.number]):
+        if not alive and self._is_in_grace_period(watch, check, watch.results[probe.number]):
             now = self._clock.now()
             watch.excused[probe.number] = HealthResult(alive=False, last_failure=now, last_failure_cause=cause)
             return
@@ -236,7 +236,7 @@ class HealthChecks:
         else:
             self._sight.check(instance, judge)
 
-    def _age(self, instance: Instance) -> float:
+    def _measure_run_time(self, instance: Instance) -> float:
         """Return for how many seconds the instance's task has been running.
 
         The start time comes from the agent, whose clock may differ, so the result is capped at the time since the
@@ -252,13 +252,13 @@ class HealthChecks:
 
     def _send_probe(self, task_id: str, number: int) -> None:
         """Send the probe of one check, or postpone it if the task cannot be probed now."""
-        instance = self._instances.of_task(task_id)
+        instance = self._instances.find_by_task(task_id)
         watch = self._watched.get(task_id)
         if instance is None or watch is None:
             return
 
         check = instance.app.healthChecks[number]
-        target = _check_address(instance, check)
+        target = _find_check_address(instance, check)
         if target is None:
             # Without an address no answer can come, and an upgrade must not wait for one.
             self._mark_heard(instance, watch, number)
@@ -281,7 +281,7 @@ class HealthChecks:
         )
         self._effects.probe(probe)
 
-    def _in_grace(self, watch: _Watch, check: AppHealthCheck, last: HealthResult | None) -> bool:
+    def _is_in_grace_period(self, watch: _Watch, check: AppHealthCheck, last: HealthResult | None) -> bool:
         """Return whether a failure is excused because the check has never passed and its grace period is not over."""
         has_never_passed = last is None or last.first_success is None
         return has_never_passed and self._clock.monotonic() < watch.started + check.gracePeriodSeconds
@@ -328,7 +328,7 @@ class HealthChecks:
         `failure` is the check's result as it was recorded for this probe. `is_host_in_sight` tells whether Marathon
         could reach the task's host.
         """
-        instance, watch = self._instances.of_task(probe.task_id), self._watched.get(probe.task_id)
+        instance, watch = self._instances.find_by_task(probe.task_id), self._watched.get(probe.task_id)
         latest = watch.results[probe.number] if watch else None
         if instance is None or watch is None or latest is None or latest.alive:
             return
@@ -347,7 +347,7 @@ class HealthChecks:
             self._failed(instance, latest.last_failure_cause or "failed health checks")
 
     def _publish(self, event: events.Event) -> None:
-        self._effects.publish(events.stamped(event, self._clock.now()))
+        self._effects.publish(events.add_timestamp(event, self._clock.now()))
 
 
 def _is_failed_check(status: TaskStatus) -> bool:
@@ -356,28 +356,28 @@ def _is_failed_check(status: TaskStatus) -> bool:
     return status.healthy is False or (status.healthy is None and is_about_health)
 
 
-def _cause(result: ProbeResult) -> str:
+def _describe_failure(result: ProbeResult) -> str:
     return result.cause or (f"HTTP status {result.status}" if result.status is not None else "no answer")
 
 
-def _pod_healthy(instance: Instance) -> bool | None:
+def _compute_pod_health(instance: Instance) -> bool | None:
     """Return whether all checked containers of a pod are healthy, as their agent reports it; None if unknown."""
     assert isinstance(instance.app, Pod)
     checked = {container.name for container in instance.app.containers if container.healthCheck}
-    reported = [_container_healthy(task) for task in instance.tasks if task.container in checked]
+    reported = [_get_container_health(task) for task in instance.tasks if task.container in checked]
     if False in reported:
         return False
     return True if reported and None not in reported else None
 
 
-def _container_healthy(task: InstanceTask) -> bool | None:
+def _get_container_health(task: InstanceTask) -> bool | None:
     """Return the health that the agent last reported for a pod's container. A finished one counts as healthy."""
     if task.condition is Condition.FINISHED:
         return True
     return task.status.healthy if task.status else None
 
 
-def _alive(check: AppHealthCheck, result: ProbeResult) -> bool | None:
+def _has_probe_passed(check: AppHealthCheck, result: ProbeResult) -> bool | None:
     """Return whether a probe has passed, or None if its answer is to be ignored."""
     if check.protocol == "TCP" or not result.connected or result.status is None:
         return result.connected and check.protocol == "TCP"
@@ -420,7 +420,7 @@ class ReadinessChecks:
             ready = ready and self._results[key].ready
         return ready
 
-    def passed(self, instance: Instance) -> bool:
+    def has_passed(self, instance: Instance) -> bool:
         """Return whether the instance has passed all its readiness checks. Unlike `ready`, this starts none."""
         keys = ((instance.task_id, number) for number in range(len(instance.app.readinessChecks)))
         return all(key in self._results and self._results[key].ready for key in keys)
@@ -444,9 +444,9 @@ class ReadinessChecks:
                 if not keys:
                     del self._of_app[instance.app_id]
 
-    def probed(self, probe: Probe, result: ProbeResult) -> None:
+    def handle_probe_result(self, probe: Probe, result: ProbeResult) -> None:
         """Record the result of a readiness probe. Report a pass, or schedule another probe after a failure."""
-        instance = self._instances.of_task(probe.task_id)
+        instance = self._instances.find_by_task(probe.task_id)
         key = (probe.task_id, probe.number)
         if instance is None or key not in self._results:
             return
@@ -462,7 +462,7 @@ class ReadinessChecks:
             status=preserved_response.status,
             content_type=preserved_response.content_type,
             body=preserved_response.body,
-            cause="" if ready else " ".join(_cause(result)[:_MOST_CHARACTERS].split()),
+            cause="" if ready else " ".join(_describe_failure(result)[:_MOST_CHARACTERS].split()),
         )
 
         if ready:
@@ -475,13 +475,13 @@ class ReadinessChecks:
 
         `key` is the task's id and the index of the check.
         """
-        instance = self._instances.of_task(key[0])
+        instance = self._instances.find_by_task(key[0])
         if instance is None:
             return
 
         check = instance.app.readinessChecks[key[1]]
         index = next((n for n, port in enumerate(instance.app.ports) if port.name == check.portName), None)
-        target = _port_address(instance, index) if index is not None else None
+        target = _find_port_address(instance, index) if index is not None else None
         if target is None or instance.condition is not Condition.RUNNING:
             self._timers[key] = self._clock.after(check.intervalSeconds, lambda: self._send_probe(key))
             return
@@ -504,7 +504,7 @@ class ReadinessChecks:
 # Addresses.
 
 
-def _check_address(instance: Instance, check: AppHealthCheck) -> tuple[str, int] | None:
+def _find_check_address(instance: Instance, check: AppHealthCheck) -> tuple[str, int] | None:
     """Return the host and port that a health check must probe, or None if they are not known."""
     if instance.agent is None or instance.task is None:
         return None
@@ -514,10 +514,10 @@ def _check_address(instance: Instance, check: AppHealthCheck) -> tuple[str, int]
     if check.port is not None:
         # The address is preferred: a host name that Marathon cannot resolve would get healthy tasks killed.
         return instance.agent.address or instance.agent.host, check.port
-    return _port_address(instance, check.portIndex or 0)
+    return _find_port_address(instance, check.portIndex or 0)
 
 
-def _port_address(instance: Instance, index: int) -> tuple[str, int] | None:
+def _find_port_address(instance: Instance, index: int) -> tuple[str, int] | None:
     """Return the host and port at which one of the instance's ports is reached, or None if they are not known.
 
     This is the agent's address if the port has a host port, and otherwise the address in the container's own network.

@@ -72,12 +72,12 @@ class Histories:
         """Continue with the histories from the store, including those of apps that an earlier release removed."""
         self._apps = dict(histories)
         removed = [app_id for app_id in histories if not self._exists(app_id)]
-        self._removed = dict.fromkeys(sorted(removed, key=lambda app_id: _last_change(histories[app_id])))
+        self._removed = dict.fromkeys(sorted(removed, key=lambda app_id: _get_last_change_time(histories[app_id])))
 
     def ids(self) -> Collection[str]:
         return self._apps.keys()
 
-    def of(self, app_id: str) -> AppHistory:
+    def get_history(self, app_id: str) -> AppHistory:
         return self._apps.get(app_id) or AppHistory()
 
     def add(self, events: Iterable[tuple[str, HistoryEvent]]) -> list[HistoryChanged]:
@@ -87,8 +87,8 @@ class Histories:
         """
         changed: dict[str, AppHistory | None] = {}
         for app_id, event in events:
-            history = self.of(app_id)
-            changes = (*history.changes, _short(event))[-MAX_CHANGES:]
+            history = self.get_history(app_id)
+            changes = (*history.changes, _shorten_message(event))[-MAX_CHANGES:]
             changed[app_id] = self._apps[app_id] = _replace(history, changes=changes)
             self._removed.pop(app_id, None)
             if not self._exists(app_id):
@@ -101,7 +101,7 @@ class Histories:
         self._unsaved -= changed.keys()
         return [HistoryChanged(app_id, history) for app_id, history in changed.items()]
 
-    def incident(
+    def record_incident(
         self,
         instance: Instance,
         kind: EventKind,
@@ -117,18 +117,19 @@ class Histories:
         pod, `task` is the container that it concerns.
         """
         place = next(
-            (candidate for candidate in task_places(instance) if task is None or candidate.task_id == task.id), None
+            (candidate for candidate in list_task_places(instance) if task is None or candidate.task_id == task.id),
+            None,
         )
         if place is None or not self._exists(instance.app_id):
             return
 
-        history, now = self.of(instance.app_id), self._clock.now()
+        history, now = self.get_history(instance.app_id), self._clock.now()
         event = HistoryEvent(now, kind.value, message, by, instance.app.version, task=place, exit_status=exit_status)
-        event, incidents = _short(event), list(history.incidents)
+        event, incidents = _shorten_message(event), list(history.incidents)
 
-        earliest = max(now - _REPEAT_SECONDS, _last_change(history))
+        earliest = max(now - _REPEAT_SECONDS, _get_last_change_time(history))
         if repeated_event := next(
-            (earlier for earlier in incidents if earlier.at >= earliest and _repeats(event, earlier)), None
+            (earlier for earlier in incidents if earlier.at >= earliest and _is_repetition(event, earlier)), None
         ):
             incidents.remove(repeated_event)
             event = _replace(
@@ -155,7 +156,7 @@ class Histories:
 
     def last_volume_loss(self, app_id: str) -> HistoryEvent | None:
         """Return the last loss of an app's volumes, unless the app has since been filled or created again."""
-        for event in reversed(self.of(app_id).changes):
+        for event in reversed(self.get_history(app_id).changes):
             if event.kind == EventKind.VOLUME_LOST:
                 return event
             if event.kind in (EventKind.VOLUME_FILLED, EventKind.CREATED, EventKind.REMOVED):
@@ -170,13 +171,13 @@ class Histories:
         event = HistoryEvent(self._clock.now(), kind.value, message, None, instance.app.version)
         self._effects.persist(self.add([(instance.app_id, event)]), lambda: None)
 
-    def ended(self, instance: Instance) -> None:
+    def record_ended_tasks(self, instance: Instance) -> None:
         """Remember where the instance's tasks ran, so that their logs can be found.
 
         This is stored with the next event.
         """
         if instance.task and (history := self._apps.get(instance.app_id)):
-            places = task_places(instance)
+            places = list_task_places(instance)
             ended = (*history.ended, *places)[-max(MAX_ENDED_TASKS, len(places)) :]
             self._apps[instance.app_id] = _replace(history, ended=ended)
 
@@ -184,21 +185,21 @@ class Histories:
         """Store the app's history now or, if there was a recent write, with the next periodic one."""
         self._unsaved.add(app_id)
         if not self._is_pausing:
-            self._save()
+            self._save_periodically()
 
-    def _save(self) -> None:
+    def _save_periodically(self) -> None:
         """Store the unsaved histories, and repeat that every `WRITE_SECONDS` until there is nothing to store."""
         self._is_pausing = bool(self._unsaved)
         if self._unsaved:
             self._store(sorted(self._unsaved))
-            self._clock.after(WRITE_SECONDS, self._save)
+            self._clock.after(WRITE_SECONDS, self._save_periodically)
 
     def _store(self, app_ids: Sequence[str]) -> None:
         self._unsaved.difference_update(app_ids)
         self._effects.persist([HistoryChanged(app_id, self._apps[app_id]) for app_id in app_ids], lambda: None)
 
 
-def task_places(instance: Instance) -> list[TaskPlace]:
+def list_task_places(instance: Instance) -> list[TaskPlace]:
     """Return where each of the instance's current tasks runs."""
     if instance.agent is None:
         return []
@@ -216,7 +217,7 @@ def task_places(instance: Instance) -> list[TaskPlace]:
     ]
 
 
-def _repeats(event: HistoryEvent, earlier: HistoryEvent) -> bool:
+def _is_repetition(event: HistoryEvent, earlier: HistoryEvent) -> bool:
     """Return whether the event repeats the earlier one. Messages are not compared, as they often contain ids."""
     if event.kind == EventKind.LOST and not _is_same_outage(event, earlier):
         return False
@@ -235,11 +236,11 @@ def _is_same_outage(event: HistoryEvent, earlier: HistoryEvent) -> bool:
     return event.task.host == earlier.task.host and event.at - earlier.at <= _OUTAGE_SECONDS
 
 
-def _last_change(history: AppHistory) -> float:
+def _get_last_change_time(history: AppHistory) -> float:
     return history.changes[-1].at if history.changes else 0.0
 
 
-def _short(event: HistoryEvent) -> HistoryEvent:
+def _shorten_message(event: HistoryEvent) -> HistoryEvent:
     """Return the event with its message on one line, and cut off at `_MAX_CHARACTERS`."""
     message = " ".join(event.message[: _MAX_CHARACTERS + 1].split())
     return _replace(event, message=message if len(message) <= _MAX_CHARACTERS else f"{message[:_MAX_CHARACTERS]}…")

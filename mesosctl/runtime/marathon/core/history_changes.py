@@ -14,7 +14,7 @@ from typing import Any
 
 import msgspec
 
-from mesosctl.runtime.marathon.core.diagnosis import duration
+from mesosctl.runtime.marathon.core.diagnosis import format_duration
 from mesosctl.runtime.marathon.core.history import EventKind
 from mesosctl.runtime.marathon.core.structs import Deployment, HistoryEvent
 from mesosctl.shared.marathon_model import RunSpec, config_version, same_config, seconds
@@ -29,7 +29,7 @@ _FREE_FORM = ("env", "environment", "labels")
 """The fields whose keys are chosen by the user."""
 
 
-def begun(
+def make_start_events(
     deployment: Deployment,
     before: Mapping[str, RunSpec],
     after: Mapping[str, RunSpec],
@@ -58,7 +58,7 @@ def begun(
             # The app is no longer parked. The change of its labels is not reported as a change of its definition.
             kind, message = EventKind.SCALED, f"scaled from {old.instances} to {new.instances}"
         elif app_id in returned or not same_config(old, new):
-            fields = dict(_differences("", msgspec.to_builtins(old), msgspec.to_builtins(new)))
+            fields = dict(_find_differences("", msgspec.to_builtins(old), msgspec.to_builtins(new)))
             kind = EventKind.ROLLED_BACK if app_id in returned else EventKind.CHANGED
             listed = ", ".join(f"{name}{values}" for name, values in fields.items())
             message = f"{kind.replace('-', ' ')} {listed}"
@@ -66,7 +66,7 @@ def begun(
             kind, message = EventKind.RESTARTED, "restarted"
         else:
             kind, message = EventKind.SCALED, f"scaled from {old.instances} to {new.instances}"
-        yield app_id, _event(deployment, kind, message, now, by=by, fields=tuple(fields)[:_MAX_FIELDS])
+        yield app_id, _make_event(deployment, kind, message, now, by=by, fields=tuple(fields)[:_MAX_FIELDS])
 
 
 def _is_parked(spec: RunSpec) -> bool:
@@ -77,14 +77,14 @@ def _is_parked(spec: RunSpec) -> bool:
     return "MESOSCTL_SUSPENDED_BY" in spec.labels
 
 
-def finished(deployment: Deployment, now: float) -> Iterator[tuple[str, HistoryEvent]]:
+def make_finish_events(deployment: Deployment, now: float) -> Iterator[tuple[str, HistoryEvent]]:
     """Return an event for each app of a deployment that has succeeded, with the time that it took."""
-    message = f"deployment finished after {duration(round(now - seconds(deployment.version)))}"
-    event = _event(deployment, EventKind.DEPLOYED, message, now, by=None)
+    message = f"deployment finished after {format_duration(round(now - seconds(deployment.version)))}"
+    event = _make_event(deployment, EventKind.DEPLOYED, message, now, by=None)
     return ((app_id, event) for app_id in deployment.affected)
 
 
-def cancelled(
+def make_cancel_events(
     deployment: Deployment, message: str, now: float, by: str | None, trouble: Callable[[str], str]
 ) -> Iterator[tuple[str, HistoryEvent]]:
     """Yield an event for each app of a cancelled deployment.
@@ -95,10 +95,10 @@ def cancelled(
     for number, app_id in enumerate(deployment.affected):
         reason = trouble(app_id) if number < _MAX_EXPLAINED else ""
         text = f"{message}: {reason}" if reason else message
-        yield app_id, _event(deployment, EventKind.CANCELLED, text, now, by=by)
+        yield app_id, _make_event(deployment, EventKind.CANCELLED, text, now, by=by)
 
 
-def _event(
+def _make_event(
     deployment: Deployment, kind: EventKind, message: str, now: float, *, by: str | None, fields: tuple[str, ...] = ()
 ) -> HistoryEvent:
     return HistoryEvent(
@@ -112,7 +112,7 @@ def _event(
     )
 
 
-def _differences(path: str, old: Any, new: Any) -> Iterator[tuple[str, str]]:
+def _find_differences(path: str, old: Any, new: Any) -> Iterator[tuple[str, str]]:
     """Yield the dotted path of each place at which two JSON values differ, with the values that may be shown.
 
     The second item is a text such as " (1 → 2)", or "" if the values must not be shown.
@@ -120,29 +120,29 @@ def _differences(path: str, old: Any, new: Any) -> Iterator[tuple[str, str]]:
     if old == new or path in _VERSIONS:
         return
     if path.rpartition(".")[2] in _FREE_FORM:
-        yield from _changed_keys(path, old or {}, new or {})
+        yield from _find_changed_keys(path, old or {}, new or {})
     elif isinstance(old, dict) and isinstance(new, dict):
         for key in {**old, **new}:
-            yield from _differences(f"{path}.{key}" if path else key, old.get(key), new.get(key))
-    elif path == "containers" and _names(old) == _names(new):
+            yield from _find_differences(f"{path}.{key}" if path else key, old.get(key), new.get(key))
+    elif path == "containers" and _list_container_names(old) == _list_container_names(new):
         for before, after in zip(old, new, strict=True):
-            yield from _differences(f"{path}[{before['name']}]", before, after)
+            yield from _find_differences(f"{path}[{before['name']}]", before, after)
     else:
-        yield path, _shown_values(path, old, new)
+        yield path, _format_safe_values(path, old, new)
 
 
-def _changed_keys(path: str, old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+def _find_changed_keys(path: str, old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     """Yield the path of each key whose value differs, paired with "" because such values are never shown."""
     for key in {**old, **new}:
         if old.get(key) != new.get(key):
             yield f"{path}.{key[:_MAX_CHARACTERS]}", ""
 
 
-def _names(containers: list[dict[str, Any]]) -> list[str]:
+def _list_container_names(containers: list[dict[str, Any]]) -> list[str]:
     return [container["name"] for container in containers]
 
 
-def _shown_values(path: str, old: Any, new: Any) -> str:
+def _format_safe_values(path: str, old: Any, new: Any) -> str:
     """Return " (old → new)" for numbers and images, which cannot contain a secret, and "" for anything else."""
     if type(old) in (int, float) and type(new) in (int, float):
         return f" ({old:.10g} → {new:.10g})"

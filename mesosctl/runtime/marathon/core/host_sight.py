@@ -80,7 +80,7 @@ class HostSight:
         if instance.agent.id in self._closed_at or not self._connect(instance, then):
             then(True)
 
-    def probed(self, probe: Probe, result: ProbeResult) -> None:
+    def handle_probe_result(self, probe: Probe, result: ProbeResult) -> None:
         """Record the result of a connection to an agent's port, and pass it to the waiting callbacks."""
         agent_id = probe.task_id
         if result.connected:

@@ -59,9 +59,9 @@ from mesosctl.runtime.marathon.core.structs import (
     InstanceTask,
     Relocation,
     VolumeState,
-    origin,
+    derive_app_and_instance_id,
 )
-from mesosctl.runtime.marathon.core.task_info import kill_policy
+from mesosctl.runtime.marathon.core.task_info import make_kill_policy
 from mesosctl.runtime.marathon.fair_share import TurnQueue
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.containers import KillPolicy
@@ -169,23 +169,23 @@ class InstanceLifecycle:
             # Health results are not stored, and `handle_status` ignores a reconciliation that repeats the last status.
             # Without this, the result of an agent's check would stay unknown.
             if instance.task and instance.task.status:
-                self._health.status(instance, instance.task.status)
+                self._health.record_agent_result(instance, instance.task.status)
 
-    def status(self, status: TaskStatus) -> None:
+    def handle_status(self, status: TaskStatus) -> None:
         """Apply a task's status update to its instance, and acknowledge it once the consequences are stored.
 
         Depending on the status, the instance gets a new condition, is queued for its next task, or is removed. A task
         that belongs to no instance is killed.
         """
         task_id = status.task_id.value
-        instance = self._instances.of_task(task_id)
+        instance = self._instances.find_by_task(task_id)
         condition = condition_of(status)
 
         def acknowledge() -> None:
             self._effects.acknowledge(status)
 
         if instance is None or instance.task is None:
-            self._unknown(task_id, status, condition)
+            self._handle_unknown_task(task_id, status, condition)
             acknowledge()
             return
 
@@ -207,18 +207,18 @@ class InstanceLifecycle:
             self._note_forced_end(instance, task, status)
         instance = with_running_hostname(_with_status(instance, task_id, condition, status, self._clock.now()))
         instance = self._sight.record_port(_with_volume_states(instance, status))
-        condition = _condition_of_all(instance)
+        condition = _combine_task_conditions(instance)
 
         if status.state is TaskState.TASK_GONE_BY_OPERATOR and instance.reservation:
             # Its agent will never make another offer, so the instance would wait for its volumes forever.
             self._history.note_lost_volumes(instance)
             self._remove(_replace(instance, reservation=None), condition, acknowledge)
         elif condition.terminal:
-            self._ended(instance, condition, acknowledge)
+            self._handle_tasks_ended(instance, condition, acknowledge)
         else:
-            self._continue(instance, condition, status, acknowledge)
+            self._update_condition(instance, condition, status, acknowledge)
             if any(task.condition.terminal for task in instance.tasks):
-                self._partly_ended(instance)
+                self._handle_partly_ended_pod(instance)
 
     def _announce_state(self, instance: Instance, status: TaskStatus) -> None:
         """Publish a task's new state and, if it is a failure, store it as the app's `lastTaskFailure`."""
@@ -235,7 +235,7 @@ class InstanceLifecycle:
         """Add an incident to the history if the task was killed because it did not stop within its grace period."""
         if instance.agent and (seconds := label_value(status.labels, KILLED_AFTER)):
             message = f"instance on {instance.agent.host} did not stop within its grace period of {seconds} s"
-            self._history.incident(instance, EventKind.GRACE_EXCEEDED, f"{message}, and was killed", task)
+            self._history.record_incident(instance, EventKind.GRACE_EXCEEDED, f"{message}, and was killed", task)
 
     def kill(self, instance: Instance) -> None:
         """Kill the instance's task. If the instance's goal is Running, it then gets a new task.
@@ -248,13 +248,13 @@ class InstanceLifecycle:
         else:
             self.kills.kill(instance)
 
-    def connected(self) -> None:
+    def on_connected(self) -> None:
         """Resend the kills that the master may have missed, and start the timers of unreachable instances."""
         self.kills.resend()
-        self._unreachable.connected(instance for instance in self._instances.all() if instance.condition.unreachable)
+        self._unreachable.on_connected(instance for instance in self._instances.all() if instance.condition.unreachable)
 
-    def disconnected(self) -> None:
-        self._unreachable.disconnected()
+    def on_disconnected(self) -> None:
+        self._unreachable.on_disconnected()
 
     def stop(self, instance: Instance) -> None:
         """Kill the instance's task and remove the instance."""
@@ -293,13 +293,13 @@ class InstanceLifecycle:
         self._instances.put(instance)
         self._launcher.enqueue(app)
 
-    def unhealthy(self, instance: Instance, reason: str) -> None:
+    def kill_unhealthy(self, instance: Instance, reason: str) -> None:
         """Kill an instance whose health checks have failed too often."""
         if instance.task and not self.kills.pending(instance.task.id):
             event = self._publish(events.unhealthy_kill(instance, reason))
             self._store_failure(event, TaskState.TASK_KILLED, _KILLED_AS_UNHEALTHY + reason)
-            self._launcher.failed(instance.app)
-            self._crashes.note(instance, CrashKind.UNHEALTHY, reason)
+            self._launcher.record_failure(instance.app)
+            self._crashes.record_crash(instance, CrashKind.UNHEALTHY, reason)
             self.kill(instance)
 
     def check_overdue(self, seconds_in_sight: Callable[[Instance], float]) -> None:
@@ -316,14 +316,16 @@ class InstanceLifecycle:
             waited = min(self._instances.age(instance.task), seconds_in_sight(instance))
             if instance.condition is Condition.PROVISIONED and waited > self._options.confirm_timeout:
                 # The accept may have been lost. If the task starts after all, it is unknown by then, and is killed.
-                self._ended(instance, Condition.DROPPED, lambda: None)
+                self._handle_tasks_ended(instance, Condition.DROPPED, lambda: None)
             elif instance.condition in _NOT_RUNNING_YET and waited > self._options.launch_timeout:
                 # This task exists and holds resources, so the instance waits for its end before it gets another.
                 message = f"not running after {self._options.launch_timeout:g} s"
-                self._crashes.note(instance, CrashKind.NOT_LAUNCHED, message)
+                self._crashes.record_crash(instance, CrashKind.NOT_LAUNCHED, message)
                 self.kills.kill(instance)
 
-    def _continue(self, instance: Instance, condition: Condition, status: TaskStatus, then: Callable[[], None]) -> None:
+    def _update_condition(
+        self, instance: Instance, condition: Condition, status: TaskStatus, then: Callable[[], None]
+    ) -> None:
         """Store the new condition of an instance that still has a task, then call `then`.
 
         An instance that has become unreachable gets the timers of its `unreachableStrategy`, or is given up if it was
@@ -341,7 +343,7 @@ class InstanceLifecycle:
             if not is_same_condition and changed.agent and changed.goal is Goal.RUNNING:
                 # Mesos' own message, "health check timed out", is about its pings. People would blame the app's checks.
                 message = f"instance on {changed.agent.host} became unreachable: the master lost contact with its agent"
-                self._history.incident(changed, EventKind.LOST, message)
+                self._history.record_incident(changed, EventKind.LOST, message)
 
             # The task was to be stopped anyway, and its kill can no longer be confirmed.
             if changed.goal is not Goal.RUNNING or any(self.kills.pending(task.id) for task in changed.tasks):
@@ -349,13 +351,13 @@ class InstanceLifecycle:
                 return
 
             self._instances.put(changed, then, quiet=is_same_condition)
-            self._unreachable.lost(changed)
+            self._unreachable.start_timers(changed)
             # If its host returns as a new agent, the only sign of that is an offer of its volumes.
             if changed.reservation and not is_same_condition:
                 self._launcher.look_for_reservation()
             return
 
-        self._unreachable.found(instance.id)
+        self._unreachable.cancel_timers(instance.id)
         # The task was launched on the reservation, which proves that it exists. From now on the instance is bound to
         # it.
         if changed.reservation and not changed.reservation.confirmed:
@@ -364,9 +366,9 @@ class InstanceLifecycle:
 
         if condition is Condition.RUNNING:
             self._health.watch(changed)
-        self._health.status(changed, status)
+        self._health.record_agent_result(changed, status)
 
-    def _ended(self, instance: Instance, condition: Condition, then: Callable[[], None]) -> None:
+    def _handle_tasks_ended(self, instance: Instance, condition: Condition, then: Callable[[], None]) -> None:
         """Handle the end of all the instance's tasks: prepare its next incarnation, or remove it.
 
         `then` is called once the change is stored.
@@ -384,8 +386,8 @@ class InstanceLifecycle:
         now = self._clock.now()
         # A requested kill causes no backoff. Exiting with 0 does, or a short command would restart without pause.
         if condition in _FAILURES or any(map(_killed_as_unhealthy, instance.tasks)):
-            self._launcher.failed(instance.app)
-        self._crashes.ended(instance)
+            self._launcher.record_failure(instance.app)
+        self._crashes.on_tasks_ended(instance)
         self._publish(events.instance_changed(_replace(instance, condition=condition)))
 
         next_incarnation = _replace(
@@ -397,8 +399,8 @@ class InstanceLifecycle:
             task=None,
             others=(),
             reservation=kept_reservation,
-            crashes=self._crashes.of(instance),
-            move=_move_after_task(instance),
+            crashes=self._crashes.get_series(instance),
+            move=_update_move_after_task(instance),
         )
         self._instances.put(next_incarnation, then)
         if next_incarnation.needs_site:
@@ -411,7 +413,7 @@ class InstanceLifecycle:
         if any(is_host_stopping(task.status) for task in instance.tasks):
             if instance.agent and instance.task and instance.task.started_at:
                 message = f"instance on {instance.agent.host} was stopped for a shutdown of its host"
-                self._history.incident(instance, EventKind.SHUTDOWN, message)
+                self._history.record_incident(instance, EventKind.SHUTDOWN, message)
         elif condition in _LOST and instance.task and instance.task.started_at:
             self._note_loss(instance, EventKind.LOST, "was lost")
         elif condition is Condition.KILLED and not any(map(self._killed_by_marathon, instance.tasks)):
@@ -426,13 +428,13 @@ class InstanceLifecycle:
         status = instance.task.status if instance.task else None
         if instance.agent and instance.goal is Goal.RUNNING:
             reason = f": {status.message}" if status and status.message else ""
-            self._history.incident(instance, kind, f"instance on {instance.agent.host} {what}{reason}")
+            self._history.record_incident(instance, kind, f"instance on {instance.agent.host} {what}{reason}")
 
-    def _partly_ended(self, instance: Instance) -> None:
+    def _handle_partly_ended_pod(self, instance: Instance) -> None:
         """Handle a pod of which only some containers have ended: kill the others, unless those finished normally."""
         ended = [task for task in instance.tasks if task.condition.terminal]
         for task in ended:
-            self.kills.ended(task.id)
+            self.kills.on_task_ended(task.id)
         if any(task.condition is not Condition.FINISHED for task in ended):
             self.kills.kill(instance)
 
@@ -444,18 +446,18 @@ class InstanceLifecycle:
         """
         # Removing the instance would release its volumes, and destroy the data when the agent returns.
         if instance.reservation and instance.goal is not Goal.DECOMMISSIONED:
-            self._ended(instance, condition, then)
+            self._handle_tasks_ended(instance, condition, then)
         else:
             self._remove(instance, condition, then)
 
-    def _unknown(self, task_id: str, status: TaskStatus, condition: Condition) -> None:
+    def _handle_unknown_task(self, task_id: str, status: TaskStatus, condition: Condition) -> None:
         """Handle the status of a task without an instance: kill the task, or report its end if it has ended.
 
         Such a task was given up earlier, or belongs to an earlier Marathon.
         """
         if condition.terminal:
             self._replaced.note_end(task_id)
-            app_id, instance_id = origin(task_id)
+            app_id, instance_id = derive_app_and_instance_id(task_id)
             self._publish(events.unknown_instance_terminated(instance_id, app_id, condition))
             self._launcher.look_for_unknown_reservation()
         elif status.state not in (TaskState.TASK_UNREACHABLE, TaskState.TASK_LOST, TaskState.TASK_KILLING):
@@ -491,10 +493,10 @@ class InstanceLifecycle:
 
     def _forget(self, instance: Instance) -> None:
         """Drop the timers, kills and check results of the instance's current tasks."""
-        self._history.ended(instance)
-        self._unreachable.found(instance.id)
+        self._history.record_ended_tasks(instance)
+        self._unreachable.cancel_timers(instance.id)
         for task in instance.tasks:
-            self.kills.ended(task.id)
+            self.kills.on_task_ended(task.id)
             self._health.forget(task.id)
         self._readiness.forget(instance)
 
@@ -517,7 +519,7 @@ class InstanceLifecycle:
 
     def _publish(self, event: events.Event) -> events.Event:
         """Publish the event, and return it with its timestamp."""
-        event = events.stamped(event, self._clock.now())
+        event = events.add_timestamp(event, self._clock.now())
         self._effects.publish(event)
         return event
 
@@ -582,7 +584,7 @@ class KillQueue:
             return
         if self._is_served(instance) and not self.pending(instance.task_id):
             self._leaving[instance.task_id] = self._clock.after(INGRESS_NOTICE_SECONDS, lambda: self._enqueue(instance))
-            self._effects.publish(events.stamped(events.instance_changed(instance), self._clock.now()))
+            self._effects.publish(events.add_timestamp(events.instance_changed(instance), self._clock.now()))
         else:
             self._enqueue(instance)
 
@@ -599,13 +601,13 @@ class KillQueue:
         for task in instance.tasks:
             if task.id not in self._sent and not task.condition.terminal:
                 self._waiting.put(instance.app_id, task.id, instance)
-        self._send_some()
+        self._send_waiting_kills()
 
     def pending(self, task_id: str) -> bool:
         """Return whether a kill of this task is in any stage."""
         return task_id in self._waiting or task_id in self._sent or task_id in self._leaving
 
-    def ended(self, task_id: str) -> None:
+    def on_task_ended(self, task_id: str) -> None:
         """Cancel the kill of a task that has ended or was given up, which makes room for the next kill."""
         self._waiting.discard(task_id)
         self._repeated.discard(task_id)
@@ -613,7 +615,7 @@ class KillQueue:
             timer.cancel()
         if sent := self._sent.pop(task_id, None):
             sent[1].cancel()
-            self._send_some()
+            self._send_waiting_kills()
 
     def resend(self) -> None:
         """Send all unconfirmed kills again at once."""
@@ -621,22 +623,22 @@ class KillQueue:
             timer.cancel()
             self._send(task_id, instance)
 
-    def _send_some(self) -> None:
+    def _send_waiting_kills(self) -> None:
         while self._waiting and len(self._sent) - len(self._repeated) < self._options.kill_chunk:
             self._send(*self._waiting.take())
 
     def _repeat(self, task_id: str, instance: Instance) -> None:
         self._repeated.add(task_id)
         self._send(task_id, instance)
-        self._send_some()
+        self._send_waiting_kills()
 
     def _send(self, task_id: str, instance: Instance) -> None:
         timer = self._clock.after(self._options.kill_retry, lambda: self._repeat(task_id, instance))
         self._sent[task_id] = (instance, timer)
         agent = instance.agent.id if instance.agent else None
-        self._effects.kill(task_id, agent, self._policy(instance))
+        self._effects.kill(task_id, agent, self._choose_kill_policy(instance))
 
-    def _policy(self, instance: Instance) -> KillPolicy | None:
+    def _choose_kill_policy(self, instance: Instance) -> KillPolicy | None:
         """Return the kill policy of the instance's own definition or of the newest, whichever allows more time.
 
         That way, a deployment that raises the grace period already applies it to the old tasks, and loses no work.
@@ -645,8 +647,8 @@ class KillQueue:
         if isinstance(own, Pod):
             return None
         if isinstance(newest, Pod):
-            return kill_policy(own)
-        return max(kill_policy(own), kill_policy(newest), key=_grace_seconds)
+            return make_kill_policy(own)
+        return max(make_kill_policy(own), make_kill_policy(newest), key=_grace_seconds)
 
 
 def _grace_seconds(policy: KillPolicy | None) -> float:
@@ -679,20 +681,20 @@ class UnreachableTimers:
         self._timers: dict[str, tuple[Timer, Timer]] = {}
         self._connected_at: float | None = None
 
-    def connected(self, unreachable: Iterable[Instance]) -> None:
+    def on_connected(self, unreachable: Iterable[Instance]) -> None:
         """Start the timers of these unreachable instances afresh, now that Marathon has a master."""
-        self.disconnected()
+        self.on_disconnected()
         self._connected_at = self._clock.monotonic()
         for instance in list(unreachable):
-            self.lost(instance)
+            self.start_timers(instance)
         self._reconcile_soon()
 
-    def disconnected(self) -> None:
+    def on_disconnected(self) -> None:
         self._connected_at = None
         for instance_id in list(self._timers):
-            self.found(instance_id)
+            self.cancel_timers(instance_id)
 
-    def lost(self, instance: Instance) -> None:
+    def start_timers(self, instance: Instance) -> None:
         """Start the timers of an unreachable instance. If one of the times has already passed, act at once."""
         strategy = instance.app.unreachableStrategy
         if strategy == "disabled" or instance.id in self._timers or self._connected_at is None:
@@ -702,8 +704,8 @@ class UnreachableTimers:
         seconds_gone = max(0.0, self._clock.now() - instance.lost_at)
         expunge_after = REMEMBER_SECONDS if strategy == DEFAULT_STRATEGY else strategy.expungeAfterSeconds
         seconds_connected = self._clock.monotonic() - self._connected_at
-        until_inactive = _time_left(strategy.inactiveAfterSeconds, seconds_gone, seconds_connected)
-        until_expunged = max(until_inactive, _time_left(expunge_after, seconds_gone, seconds_connected))
+        until_inactive = _compute_time_left(strategy.inactiveAfterSeconds, seconds_gone, seconds_connected)
+        until_expunged = max(until_inactive, _compute_time_left(expunge_after, seconds_gone, seconds_connected))
 
         if until_inactive <= 0:
             self._deactivate(instance.id)
@@ -711,16 +713,16 @@ class UnreachableTimers:
             self._expunge(instance.id)
         else:
             self._timers[instance.id] = (
-                self._later(until_inactive, self._deactivate, instance.id),
-                self._later(until_expunged, self._expunge, instance.id),
+                self._schedule_action(until_inactive, self._deactivate, instance.id),
+                self._schedule_action(until_expunged, self._expunge, instance.id),
             )
 
-    def found(self, instance_id: str) -> None:
+    def cancel_timers(self, instance_id: str) -> None:
         """Cancel the timers of an instance that is reachable again, or has ended."""
         for timer in self._timers.pop(instance_id, ()):
             timer.cancel()
 
-    def _later(self, seconds: float, act: Callable[[str], None], instance_id: str) -> Timer:
+    def _schedule_action(self, seconds: float, act: Callable[[str], None], instance_id: str) -> Timer:
         def due() -> None:
             act(instance_id)
             self._reconcile_soon()
@@ -728,7 +730,7 @@ class UnreachableTimers:
         return self._clock.after(seconds, due)
 
 
-def _time_left(allowed: float, gone: float, connected: float) -> float:
+def _compute_time_left(allowed: float, gone: float, connected: float) -> float:
     """Return how many more seconds to wait for an unreachable agent. The result may be negative.
 
     The strategy grants the agent `allowed` seconds. It has been unreachable for `gone` seconds, and Marathon has been
@@ -746,7 +748,7 @@ def _time_left(allowed: float, gone: float, connected: float) -> float:
 # Task statuses.
 
 
-def _condition_of_all(instance: Instance) -> Condition:
+def _combine_task_conditions(instance: Instance) -> Condition:
     """Return the condition of an instance, which is the most important of its tasks' conditions."""
     return min((task.condition for task in instance.tasks), key=_BY_IMPORTANCE.index)
 
@@ -802,7 +804,7 @@ def _with_volume_states(instance: Instance, status: TaskStatus) -> Instance:
     return with_volumes(instance, volumes)
 
 
-def _move_after_task(instance: Instance) -> Relocation | None:
+def _update_move_after_task(instance: Instance) -> Relocation | None:
     """Return the instance's move to another agent, updated for the end of its tasks.
 
     If the first tasks on the copied volumes never started, they wrote nothing, so the instance can still return to its

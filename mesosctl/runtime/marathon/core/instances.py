@@ -64,7 +64,7 @@ class Instances:
     def load(self, instances: Iterable[Instance]) -> None:
         """Add instances from the store."""
         for instance in instances:
-            self.note(instance)
+            self.update_indexes(instance)
 
     def all(self) -> list[Instance]:
         return list(self._all.values())
@@ -72,14 +72,14 @@ class Instances:
     def get(self, instance_id: str) -> Instance | None:
         return self._all.get(instance_id)
 
-    def of_app(self, app_id: str) -> list[Instance]:
+    def list_by_app(self, app_id: str) -> list[Instance]:
         return list(self._of_app.get(app_id, {}).values())
 
-    def of_task(self, task_id: str) -> Instance | None:
+    def find_by_task(self, task_id: str) -> Instance | None:
         """Return the instance that currently has this task, if any."""
         return self._all.get(self._of_task.get(task_id, ""))
 
-    def of_next_task(self, task_id: str) -> Instance | None:
+    def find_by_next_task(self, task_id: str) -> Instance | None:
         """Return the instance that has no task, and whose next task will have this id."""
         return self._all.get(self._of_next_task.get(task_id, ""))
 
@@ -108,17 +108,17 @@ class Instances:
         """Return whether an instance needs this reservation, as its own or as its spare."""
         return reservation_id in self._of_reservation or reservation_id in self._of_spare
 
-    def with_reservation(self, reservation_id: str) -> Instance | None:
+    def find_by_reservation(self, reservation_id: str) -> Instance | None:
         return self._all.get(self._of_reservation.get(reservation_id, ""))
 
-    def with_spare(self, reservation_id: str) -> Instance | None:
+    def find_by_spare(self, reservation_id: str) -> Instance | None:
         return self._all.get(self._of_spare.get(reservation_id, ""))
 
-    def apps(self) -> list[str]:
+    def list_app_ids(self) -> list[str]:
         """Return the ids of the apps that have instances."""
         return list(self._of_app)
 
-    def waiting(self) -> list[str]:
+    def list_waiting_app_ids(self) -> list[str]:
         """Return the ids of the apps that have instances to launch."""
         return list(self._waiting)
 
@@ -168,25 +168,25 @@ class Instances:
     ) -> None:
         """Like `put`, but store several instances in one write."""
         for instance in instances:
-            self.note(instance)
+            self.update_indexes(instance)
         self._effects.persist([InstanceChanged(instance) for instance in instances], then)
         for instance in instances:
             if not quiet:
-                self._effects.publish(events.stamped(events.instance_changed(instance), self._clock.now()))
+                self._effects.publish(events.add_timestamp(events.instance_changed(instance), self._clock.now()))
             self._changed(instance.app_id)
 
     def announce(self, app_id: str) -> None:
         """Have an app reconciled after a change that is not stored in its instances."""
         self._changed(app_id)
 
-    def note(self, instance: Instance) -> None:
+    def update_indexes(self, instance: Instance) -> None:
         """Enter an instance into the table and all indexes, without storing it or publishing an event.
 
         This is for an instance that was loaded, or is about to be `put`. A changed instance keeps its position in the
         order of the table.
         """
         launched = {task.id: self._launched_at(task) for task in instance.tasks}
-        self._unmark(instance.id)
+        self._drop_from_indexes(instance.id)
         self._launched |= launched
         self._changed_at[instance.app_id] = self._clock.monotonic()
 
@@ -216,9 +216,9 @@ class Instances:
         self, instance: Instance, condition: Condition = Condition.KILLED, then: Callable[[], None] = lambda: None
     ) -> None:
         """Remove an instance, and call `then` once that is stored. `condition` is the one that its last event shows."""
-        self._unmark(instance.id)
+        self._drop_from_indexes(instance.id)
         if self._all.pop(instance.id, None):
-            _drop(self._of_app, instance)
+            _drop_from_app_index(self._of_app, instance)
             self._changed_at[instance.app_id] = self._clock.monotonic()
             if instance.app_id not in self._of_app:
                 del self._changed_at[instance.app_id]
@@ -226,7 +226,7 @@ class Instances:
 
         self._effects.persist((InstanceRemoved(instance.id),), then)
         gone = msgspec.structs.replace(instance, condition=condition)
-        self._effects.publish(events.stamped(events.instance_changed(gone), self._clock.now()))
+        self._effects.publish(events.add_timestamp(events.instance_changed(gone), self._clock.now()))
         self._changed(instance.app_id)
 
     def _launched_at(self, task: InstanceTask) -> float:
@@ -241,7 +241,7 @@ class Instances:
             else launched_at
         )
 
-    def _unmark(self, instance_id: str) -> None:
+    def _drop_from_indexes(self, instance_id: str) -> None:
         """Remove the current version of an instance from all indexes except `_all` and `_of_app`."""
         old = self._all.get(instance_id)
         if old:
@@ -257,7 +257,7 @@ class Instances:
             for task in old.tasks:
                 self._of_task.pop(task.id, None)
                 self._launched.pop(task.id, None)
-            _drop(self._waiting, old)
+            _drop_from_app_index(self._waiting, old)
             self._count_placement(old, -1)
 
     def _count_placement(self, instance: Instance, change: int) -> None:
@@ -267,7 +267,7 @@ class Instances:
             placement.count(instance, configuration, change)
 
 
-def _drop(index: dict[str, dict[str, T]], instance: Instance) -> None:
+def _drop_from_app_index(index: dict[str, dict[str, T]], instance: Instance) -> None:
     """Remove the instance from an index by app id and instance id, and the app's entry if that leaves it empty."""
     if instance.app_id in index:
         index[instance.app_id].pop(instance.id, None)

@@ -35,12 +35,12 @@ from mesosctl.runtime.marathon.core.job_structs import (
     RunTask,
     StoredJobs,
 )
-from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer, obstacle
+from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer, find_obstacle
 from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, RemainingOffer
 from mesosctl.runtime.marathon.core.offer_resources import ResourcePool
 from mesosctl.runtime.marathon.core.secrets import SecretStore, SecretValues, UnavailableSecretError
-from mesosctl.runtime.marathon.core.set_aside import Faults, checked_launch_size
-from mesosctl.runtime.marathon.core.task_info import kill_policy, task_info
+from mesosctl.runtime.marathon.core.set_aside import Faults, check_launch_size
+from mesosctl.runtime.marathon.core.task_info import make_kill_policy, make_task_info
 from mesosctl.runtime.marathon.fair_share import TurnQueue
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
@@ -140,12 +140,12 @@ class JobRunner:
         for id, job in stored.jobs.items():
             state = stored.states.get(id, JobState(planned_until=now))
             entry = self._entries[id] = _JobEntry(job, job_app(job), state, self._clock.monotonic())
-            entry.watches = {run.id: self._watch(max(0.0, now - run.created_at)) for run in state.active}
+            entry.watches = {run.id: self._make_watch(max(0.0, now - run.created_at)) for run in state.active}
             self._active_runs += len(state.active)
-            with self._faults.contained(id, "read its schedule"):
+            with self._faults.contain_errors(id, "read its schedule"):
                 if not stored.current:
                     self._forget_plans(entry)
-                self._plan(entry)
+                self._update_next_run_time(entry)
 
         if self._entries:
             self._effects.persist((JobsCurrent(),), self._keep_ticking)
@@ -167,7 +167,7 @@ class JobRunner:
     def state(self, id: str) -> JobState:
         return self._entries[id].state
 
-    def upcoming(self, id: str) -> float | None:
+    def get_next_run_time(self, id: str) -> float | None:
         """Return the job's next scheduled time, or None if there is none."""
         at = self._entries[id].upcoming
         return None if at == math.inf else at
@@ -176,7 +176,7 @@ class JobRunner:
         """Return the jobs that were set aside because working on them raised an exception."""
         return [SetAside("job", id, self._faults.reason(id) or "") for id in self._faults.ids()]
 
-    def obstacle(self, id: str) -> str:
+    def explain_waiting(self, id: str) -> str:
         """Return a message that explains why the job's waiting runs have no task."""
         entry = self._entries[id]
         if reason := self._faults.reason(id):
@@ -187,7 +187,7 @@ class JobRunner:
             return violation.message
         if not entry.declined:
             return "no agent has made an offer"
-        return obstacle(entry.app, list(entry.declined.values()), (), self._matcher.roles(entry.app)).message
+        return find_obstacle(entry.app, list(entry.declined.values()), (), self._matcher.roles(entry.app)).message
 
     def check(self, job: JobSpec) -> None:
         """Check that the job is within the limits and small enough to be stored. Raise ValidationError if not."""
@@ -211,14 +211,14 @@ class JobRunner:
         old, app, now = self._entries.get(job.id), job_app(job), self._clock.now()
         # Start what is still due under the old schedule before that is replaced.
         if old:
-            self._start_due(old)
+            self._start_due_run(old)
 
         entry = self._entries[job.id] = old or _JobEntry(job, app, JobState(), self._clock.monotonic())
         if old is None or job.schedule != old.job.schedule:
             entry.state = replace(entry.state, planned_until=now)
         entry.job, entry.app, entry.declined = job, app, {}
         self._faults.forget(job.id)
-        self._plan(entry)
+        self._update_next_run_time(entry)
 
         self._effects.persist((JobsCurrent(), JobStateChanged(job.id, entry.state), change), self._keep_ticking)
         if self._waiting.work_of(job.id):
@@ -234,7 +234,7 @@ class JobRunner:
 
         def kill() -> None:
             for task in filter(None, (run.task for run in entry.state.active)):
-                self._effects.kill(task.id, task.agent_id, kill_policy(entry.app))
+                self._effects.kill(task.id, task.agent_id, make_kill_policy(entry.app))
 
         changes: list[JobChange] = [JobChanged(id, None), JobStateChanged(id, None)]
         self._effects.persist(changes, kill)
@@ -253,7 +253,7 @@ class JobRunner:
 
         if len(entry.state.active) >= MOST_ACTIVE_RUNS:
             raise TooManyRunsError
-        if violations := self._beyond_total_runs(entry.state):
+        if violations := self._check_total_runs(entry.state):
             raise ValidationError(*violations)
         return self._add_run(entry, entry.state, suffix=suffix)
 
@@ -273,16 +273,16 @@ class JobRunner:
     def wants_offers(self) -> bool:
         return bool(self._waiting)
 
-    def connected(self) -> None:
+    def on_connected(self) -> None:
         """Ask the master about all tasks of jobs, and ask for offers if runs are waiting."""
         self._connected = True
-        for entry, run in self._active():
+        for entry, run in self._iter_active_runs():
             entry.watches[run.id].in_sight_since = None
         self.reconcile(0.0)
         if self._waiting:
             self._want_offers()
 
-    def disconnected(self) -> None:
+    def on_disconnected(self) -> None:
         self._connected = False
 
     def reconcile(self, least_age: float) -> None:
@@ -290,13 +290,13 @@ class JobRunner:
         latest = self._clock.monotonic() - least_age
         tasks = [
             (run.task.id, run.task.agent_id)
-            for entry, run in self._active()
+            for entry, run in self._iter_active_runs()
             if run.task and entry.watches[run.id].launched <= latest
         ]
         if tasks and self._connected:
             self._effects.reconcile(tasks)
 
-    def waiting(self) -> list[str]:
+    def list_waiting_job_ids(self) -> list[str]:
         """Return the ids of the jobs that want an offer, beginning with the one whose turn it is."""
         return self._waiting.owners()
 
@@ -307,7 +307,7 @@ class JobRunner:
         """
         if id not in self._entries or self._faults.is_paused(id):
             return None
-        with self._faults.contained(id, "launch it"):
+        with self._faults.contain_errors(id, "launch it"):
             if launch := self._launch_run(self._entries[id], remaining):
                 self._waiting.end_turn(id)
                 return launch
@@ -337,17 +337,17 @@ class JobRunner:
                 self._waiting.discard(_run_key(entry, blocked))
             return None
 
-        size = checked_launch_size(entry.app, secrets)
-        return JobLaunch(self._provision(entry, run, match, secrets), match.left, size)
+        size = check_launch_size(entry.app, secrets)
+        return JobLaunch(self._assign_task(entry, run, match, secrets), match.left, size)
 
-    def status(self, status: TaskStatus) -> bool:
+    def handle_status(self, status: TaskStatus) -> bool:
         """Apply a status update to its run, and acknowledge it once the result is stored.
 
         Return False, and do nothing, if the task does not belong to a job. A job's task that no active run has any more
         is killed.
         """
         task_id = status.task_id.value
-        if (ids := job_runs.owner(task_id)) is None:
+        if (ids := job_runs.parse_task_id(task_id)) is None:
             return False
 
         def acknowledge() -> None:
@@ -371,8 +371,8 @@ class JobRunner:
             watch.awaits_exit_code, watch.contacted = True, self._clock.monotonic()
             return True
 
-        changed = job_runs.after_status(
-            run, run.task, status, entry.job.run.restart, self._age(watch), self._clock.now()
+        changed = job_runs.apply_status(
+            run, run.task, status, entry.job.run.restart, self._get_run_age(watch), self._clock.now()
         )
         self._save_run(entry, changed, acknowledge)
         if changed.finished_at is None:
@@ -392,34 +392,34 @@ class JobRunner:
         self._keep_ticking()
 
         for id, entry in list(self._entries.items()):
-            with self._faults.contained(id, "follow its schedule and its runs"):
+            with self._faults.contain_errors(id, "follow its schedule and its runs"):
                 for run in entry.state.active:
-                    self._check(entry, run)
-                self._start_due(entry)
+                    self._check_run(entry, run)
+                self._start_due_run(entry)
             is_one_off = entry.job.labels.get(ONE_OFF) == "true" and not entry.job.schedules
             if is_one_off and not entry.state.active and self._clock.monotonic() - entry.idle_since > ONE_OFF_SECONDS:
                 self.remove(id)
 
-    def _plan(self, entry: _JobEntry) -> None:
+    def _update_next_run_time(self, entry: _JobEntry) -> None:
         schedule = entry.job.schedule
-        entry.upcoming = timetable.upcoming(schedule, entry.state) if schedule else math.inf
+        entry.upcoming = timetable.find_next_time(schedule, entry.state) if schedule else math.inf
 
-    def _start_due(self, entry: _JobEntry) -> None:
+    def _start_due_run(self, entry: _JobEntry) -> None:
         """Start a run if a scheduled time is due, or record the time as missed if a limit forbids another run."""
         schedule, now = entry.job.schedule, self._clock.now()
         if schedule is None or entry.state.planned_until <= now < entry.upcoming:
             return
 
-        state, planned = timetable.take_due(schedule, entry.state, now)
+        state, planned = timetable.take_due_time(schedule, entry.state, now)
         if planned is None:
             self._save(entry, state)
         elif len(state.active) >= MOST_ACTIVE_RUNS:
             self._save(entry, timetable.with_missed(state, planned, f"{MOST_ACTIVE_RUNS} runs were still active"))
-        elif violations := self._beyond_total_runs(state):
+        elif violations := self._check_total_runs(state):
             self._save(entry, timetable.with_missed(state, planned, violations[0].message))
         else:
             self._add_run(entry, state, planned, schedule.startingDeadlineSeconds - (now - planned))
-        self._plan(entry)
+        self._update_next_run_time(entry)
 
     def _forget_plans(self, entry: _JobEntry) -> None:
         """Skip the past scheduled times and fail the waiting runs of a job that was restored from a backup.
@@ -433,7 +433,7 @@ class JobRunner:
 
     # Runs.
 
-    def _beyond_total_runs(self, state: JobState) -> list[Violation]:
+    def _check_total_runs(self, state: JobState) -> list[Violation]:
         """Return the violations if one more run would exceed the limit on the active runs of all jobs.
 
         A job without an active run may always start one, so that other jobs cannot use up its share.
@@ -452,16 +452,16 @@ class JobRunner:
         now = self._clock.now()
         suffix = suffix or "".join(self._random.choices(string.ascii_letters + string.digits, k=5))
         run = Run(f"{datetime.fromtimestamp(now, UTC):%Y%m%d%H%M%S}{suffix}", now, planned_at, start_within)
-        entry.watches[run.id] = self._watch(0.0)
+        entry.watches[run.id] = self._make_watch(0.0)
         self._save(entry, replace(state, active=(*state.active, run)))
         self._enqueue_if_ready(entry, run)
         return run
 
-    def _provision(self, entry: _JobEntry, run: Run, match: Match, secrets: SecretValues) -> TaskInfo:
+    def _assign_task(self, entry: _JobEntry, run: Run, match: Match, secrets: SecretValues) -> TaskInfo:
         """Record a new task of the run on the matched agent, and return the `TaskInfo` to launch."""
-        task = RunTask(job_runs.task_id(entry.job.id, run), match.agent.id, match.agent.host, self._clock.now())
+        task = RunTask(job_runs.make_task_id(entry.job.id, run), match.agent.id, match.agent.host, self._clock.now())
         variables = {"METRONOME_JOB_ID": entry.job.id, "METRONOME_JOB_RUN_ID": run.id}
-        info = task_info(replace(entry.app, env=variables | entry.app.env), task.id, match, self._options, secrets)
+        info = make_task_info(replace(entry.app, env=variables | entry.app.env), task.id, match, self._options, secrets)
 
         watch, now = entry.watches[run.id], self._clock.monotonic()
         entry.watches[run.id], entry.declined = _RunWatch(watch.created, now, now, in_sight_since=now), {}
@@ -469,7 +469,7 @@ class JobRunner:
         # Service discovery must not find the task under the name of an app.
         return replace(info, name=f"{run.id}.{info.name}", discovery=None)
 
-    def _check(self, entry: _JobEntry, run: Run) -> None:
+    def _check_run(self, entry: _JobEntry, run: Run) -> None:
         """Apply the deadlines of a run, and repeat the calls to the master that may have been lost."""
         watch, task, now = entry.watches[run.id], run.task, self._clock.monotonic()
         if task is None:
@@ -494,7 +494,7 @@ class JobRunner:
     def _enqueue_if_ready(self, entry: _JobEntry, run: Run) -> None:
         """Queue the run for an offer, if its backoff is over and the secrets that it needs are available."""
         key = _run_key(entry, run)
-        is_due = key not in self._waiting and self._age(entry.watches[run.id]) >= run.launch_after
+        is_due = key not in self._waiting and self._get_run_age(entry.watches[run.id]) >= run.launch_after
         if is_due and not any(self._secrets.violations(entry.app)):
             # Ask for offers only for the job's first waiting run. Offers that did not suit that one would not suit this
             # one either.
@@ -509,13 +509,15 @@ class JobRunner:
         A scheduled run that was never launched within its starting deadline counts as missed. After `maxLaunchDelay`,
         any run fails.
         """
-        age, limit = self._age(entry.watches[run.id]), entry.job.run.maxLaunchDelay
+        age, limit = self._get_run_age(entry.watches[run.id]), entry.job.run.maxLaunchDelay
         if run.planned_at is not None and run.start_within is not None and not run.tasks and age > run.start_within:
-            reason = f"not started within startingDeadlineSeconds: {self.obstacle(entry.job.id)}"
+            reason = f"not started within startingDeadlineSeconds: {self.explain_waiting(entry.job.id)}"
             self._waiting.discard(_run_key(entry, run))
             self._save(entry, timetable.with_missed(job_runs.without_run(entry.state, run), run.planned_at, reason))
         elif age > run.launch_after + limit:
-            self._fail(entry, run, f"not launched within {limit} s (maxLaunchDelay): {self.obstacle(entry.job.id)}")
+            self._fail(
+                entry, run, f"not launched within {limit} s (maxLaunchDelay): {self.explain_waiting(entry.job.id)}"
+            )
         else:
             return False
         return True
@@ -530,7 +532,7 @@ class JobRunner:
         if watch := entry.watches.get(run.id):
             watch.contacted = self._clock.monotonic()
         if run.task:
-            self._effects.kill(run.task.id, run.task.agent_id, kill_policy(entry.app))
+            self._effects.kill(run.task.id, run.task.agent_id, make_kill_policy(entry.app))
 
     def _fail(self, entry: _JobEntry, run: Run, message: str) -> None:
         self._save_run(entry, replace(run, message=message, exit_code=None, finished_at=self._clock.now()))
@@ -550,15 +552,15 @@ class JobRunner:
             entry.declined = {}
         self._effects.persist(changes, then)
 
-    def _active(self) -> Iterator[tuple[_JobEntry, Run]]:
+    def _iter_active_runs(self) -> Iterator[tuple[_JobEntry, Run]]:
         return ((entry, run) for entry in self._entries.values() for run in entry.state.active)
 
-    def _watch(self, age: float) -> _RunWatch:
+    def _make_watch(self, age: float) -> _RunWatch:
         """Return a new watch for a run that was created `age` seconds ago."""
         now = self._clock.monotonic()
         return _RunWatch(now - age, now, now)
 
-    def _age(self, watch: _RunWatch) -> float:
+    def _get_run_age(self, watch: _RunWatch) -> float:
         return self._clock.monotonic() - watch.created
 
 

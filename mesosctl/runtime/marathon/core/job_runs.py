@@ -30,18 +30,18 @@ _TASK_ID = re.compile(r"([a-z0-9.-]+)_(\d{14}[A-Za-z0-9]{5})\.job-\d+")
 _Reason = TaskStatus.Reason
 
 
-def task_id(job_id: str, run: Run) -> str:
+def make_task_id(job_id: str, run: Run) -> str:
     """Return the id of a run's next task. No task of an app or a pod has an id of this form."""
     return f"{job_id}_{run.id}.job-{run.attempts + 1}"
 
 
-def owner(task_id: str) -> tuple[str, str] | None:
+def parse_task_id(task_id: str) -> tuple[str, str] | None:
     """Return the job id and the run id in a task's id, or None if the task does not belong to a job."""
     match = _TASK_ID.fullmatch(task_id)
     return (match[1], match[2]) if match else None
 
 
-def after_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, age: float, now: float) -> Run:
+def apply_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, age: float, now: float) -> Run:
     """Return the run as it is after a status update of its current task.
 
     If the run is over, the result has `finished_at`. If the task has ended but the run is not over, the run waits for
@@ -71,12 +71,12 @@ def after_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, 
         # The agent has not started the task, because its host is shutting down or Docker is down.
         return replace(run, tasks=run.tasks[:-1], launch_after=age + _FIRST_BACKOFF)
 
-    if _is_guess(status, condition):
+    if _is_outcome_unknown(status, condition):
         explanation = f"its task on {task.host} is gone, and Mesos does not know whether it ran to its end"
         return replace(run, message=explanation, exit_code=None, finished_at=now)
 
     # The task has failed. Retry it with an exponential backoff if the job's restart policy allows that.
-    run = replace(run, message=message, exit_code=_exit_code(message))
+    run = replace(run, message=message, exit_code=_parse_exit_code(message))
     retry_at_age = age + min(_FIRST_BACKOFF * 2 ** min(run.attempts - 1, 16), _LONGEST_BACKOFF)
     in_time = restart.activeDeadlineSeconds is None or retry_at_age <= restart.activeDeadlineSeconds
     if restart.policy == "ON_FAILURE" and in_time and condition is not Condition.ERROR:
@@ -108,14 +108,14 @@ def is_unreachable(task: RunTask) -> bool:
     return task.state in (TaskState.TASK_UNREACHABLE, TaskState.TASK_LOST) and not task.ended
 
 
-def _is_guess(status: TaskStatus, condition: Condition) -> bool:
+def _is_outcome_unknown(status: TaskStatus, condition: Condition) -> bool:
     """Return whether a task that is reported as gone may in fact have succeeded, or may still be running."""
     if status.state in (TaskState.TASK_UNKNOWN, TaskState.TASK_GONE_BY_OPERATOR):
         return True
     return condition in (Condition.GONE, Condition.DROPPED) and status.source is not TaskStatus.Source.SOURCE_AGENT
 
 
-def _exit_code(message: str) -> int | None:
+def _parse_exit_code(message: str) -> int | None:
     """Return the exit code in a status message as a shell would report it (128 + N for a signal), or None.
 
     A status has no field for it, so this relies on the wording that executors use.

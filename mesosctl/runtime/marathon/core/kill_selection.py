@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 
-from mesosctl.runtime.marathon.core.offer_matching import field_value
+from mesosctl.runtime.marathon.core.offer_matching import get_field_value
 from mesosctl.runtime.marathon.core.structs import Condition, Instance
 from mesosctl.shared.marathon_model import RunSpec, config_version
 
@@ -49,12 +49,20 @@ def select(
     current_configuration = config_version(app)
     candidates = sorted(instances, key=lambda i: i.created, reverse=app.killSelection == "YOUNGEST_FIRST")
     fields = [constraint.fieldName for constraint in app.constraints if constraint.operator == "GROUP_BY"]
-    group_sizes = {field: Counter(field_value(i.agent, field) for i in candidates if i.agent) for field in fields}
+    group_sizes = {field: Counter(get_field_value(i.agent, field) for i in candidates if i.agent) for field in fields}
 
     def rank(instance: Instance) -> tuple[bool, int, int, bool, list[int]]:
-        crowds = [-group_sizes[field][field_value(instance.agent, field)] if instance.agent else 0 for field in fields]
+        crowds = [
+            -group_sizes[field][get_field_value(instance.agent, field)] if instance.agent else 0 for field in fields
+        ]
         is_present = config_version(instance.app) == current_configuration
-        return (instance.id not in preferred, _rank(instance), _BY_HEALTH.index(healthy(instance)), is_present, crowds)
+        return (
+            instance.id not in preferred,
+            _rank_condition(instance),
+            _BY_HEALTH.index(healthy(instance)),
+            is_present,
+            crowds,
+        )
 
     if not fields:
         return tuple(sorted(candidates, key=rank)[:count])
@@ -67,7 +75,7 @@ def select(
         chosen.append(victim)
         for field in fields:
             if victim.agent:
-                group_sizes[field][field_value(victim.agent, field)] -= 1
+                group_sizes[field][get_field_value(victim.agent, field)] -= 1
     return tuple(chosen)
 
 
@@ -117,7 +125,7 @@ def _find_conflict(
         by_value: dict[str | None, list[Instance]] = {}
         for instance in instances:
             if instance.agent:
-                by_value.setdefault(field_value(instance.agent, constraint.fieldName), []).append(instance)
+                by_value.setdefault(get_field_value(instance.agent, constraint.fieldName), []).append(instance)
         groups = list(by_value.values())
 
         if constraint.operator == "CLUSTER":
@@ -136,5 +144,5 @@ def _count_working(instances: Sequence[Instance], healthy: Callable[[Instance], 
     return sum(not instance.app.checked or bool(healthy(instance)) for instance in running)
 
 
-def _rank(instance: Instance) -> int:
+def _rank_condition(instance: Instance) -> int:
     return _ORDER.index(instance.condition) if instance.condition in _ORDER else len(_ORDER)

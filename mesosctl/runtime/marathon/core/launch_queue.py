@@ -48,19 +48,19 @@ from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer
 from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, Reason, RemainingOffer, joins_occupied_group
 from mesosctl.runtime.marathon.core.offer_resources import (
     find_volumes,
+    group_reserved_resources,
+    make_release_operations,
+    make_reserve_operations,
+    make_volume,
     new_reservation,
-    release_operations,
     reserve,
-    reserve_operations,
-    reserved_resources,
-    volume_on,
 )
-from mesosctl.runtime.marathon.core.pod_info import executor_info, task_group
-from mesosctl.runtime.marathon.core.resident_containers import has_lasting_hostname, hostname_at_launch, named
+from mesosctl.runtime.marathon.core.pod_info import make_executor_info, make_task_group
+from mesosctl.runtime.marathon.core.resident_containers import assign_hostname, has_lasting_hostname, hostname_at_launch
 from mesosctl.runtime.marathon.core.resizing import Resizer
 from mesosctl.runtime.marathon.core.revives import Revives
 from mesosctl.runtime.marathon.core.secrets import SecretStore, SecretValues, UnavailableSecretError
-from mesosctl.runtime.marathon.core.set_aside import DefinitionReviews, Faults, checked_launch_size
+from mesosctl.runtime.marathon.core.set_aside import DefinitionReviews, Faults, check_launch_size
 from mesosctl.runtime.marathon.core.spreading import Spreading
 from mesosctl.runtime.marathon.core.structs import (
     Condition,
@@ -73,7 +73,7 @@ from mesosctl.runtime.marathon.core.structs import (
     UnusedOffer,
     safe_id,
 )
-from mesosctl.runtime.marathon.core.task_info import task_info
+from mesosctl.runtime.marathon.core.task_info import make_task_info
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource
@@ -176,7 +176,7 @@ class Launcher:
         """A counter that rotates which of the waiting apps sees the next offer first."""
 
         self._suppressed = False
-        self._revives = Revives(options.revive_seconds, clock, self._revive, self._delays)
+        self._revives = Revives(options.revive_seconds, clock, self._revive, self._list_backoff_ends)
         self._connected = False
         self._framework_id = ""
 
@@ -228,32 +228,34 @@ class Launcher:
             self._want_offers()
             self._clock.after(_EXECUTOR_EXIT_SECONDS, self._want_offers)
 
-    def stranded_on(self, offers: Sequence[Offer]) -> list[Instance]:
+    def find_stranded_in_offers(self, offers: Sequence[Offer]) -> list[Instance]:
         """Return the unreachable instances whose reservations are in these offers, so their tasks must have ended."""
         stranded = self._instances.stranded
-        offered = {id for offer in offers for id in reserved_resources(offer, self._framework_id)} if stranded else ()
+        offered = (
+            {id for offer in offers for id in group_reserved_resources(offer, self._framework_id)} if stranded else ()
+        )
         return [stranded[id] for id in sorted(offered) if id in stranded]
 
-    def connected(self, framework_id: str, region: str | None) -> None:
+    def on_connected(self, framework_id: str, region: str | None) -> None:
         """Resume asking for offers, now that Marathon has subscribed to a master. `region` is the master's."""
         self._framework_id, self.matcher.region = framework_id, region
         self._connected, self._suppressed = True, False
         self._revives.reset()
         # Requests for offers were dropped while there was no connection, so everything that waits asks again.
-        for app_id in self._instances.waiting():
-            self.enqueue(self._next_app(app_id))
+        for app_id in self._instances.list_waiting_app_ids():
+            self.enqueue(self._get_waiting_definition(app_id))
         if self._seeks_reservations():
             self._want_offers()
-        self.jobs.connected()
+        self.jobs.on_connected()
 
-    def disconnected(self) -> None:
+    def on_disconnected(self) -> None:
         self._connected = False
         self._revives.cancel()
-        self.jobs.disconnected()
+        self.jobs.on_disconnected()
 
-    def failed(self, app: RunSpec) -> None:
+    def record_failure(self, app: RunSpec) -> None:
         """Delay the app's next launch, because one of its tasks has failed."""
-        self._backoff.failed(app, self._clock.monotonic())
+        self._backoff.record_failure(app, self._clock.monotonic())
 
     def forget(self, app_id: str) -> None:
         """Drop all that is known about an app that was removed."""
@@ -264,26 +266,28 @@ class Launcher:
 
     def set_aside_reason(self, app: RunSpec) -> str | None:
         """Return why Marathon cannot launch this app at all (see `set_aside.py`), or None if it can."""
-        return self._reviews.of(app).defect or self.faults.reason(app.id)
+        return self._reviews.review(app).defect or self.faults.reason(app.id)
 
     def reset_delay(self, app_id: str) -> None:
         """Forget earlier failures of the app, and launch its waiting instances at once."""
         self._backoff.reset(app_id)
         self.faults.forget(app_id)
-        if app_id in self._instances.waiting():
-            self.enqueue(self._next_app(app_id))
+        if app_id in self._instances.list_waiting_app_ids():
+            self.enqueue(self._get_waiting_definition(app_id))
 
     def items(self) -> list[QueueItem]:
         """Return the queue as clients see it, with one item for each waiting app."""
-        waiting = self._instances.waiting()
+        waiting = self._instances.list_waiting_app_ids()
         self._attempts.keep_only(waiting)
         entries = []
         for app_id in waiting:
-            app = self._next_app(app_id)
+            app = self._get_waiting_definition(app_id)
             first = self._instances.next_waiting(app_id)
             assert first is not None
-            attempt = self._attempts.of(app_id, first.since)
-            entries.append(attempt.item(app, self._instances.count_waiting(app_id), self._delayed_until(app)))
+            attempt = self._attempts.get_or_create(app_id, first.since)
+            entries.append(
+                attempt.to_queue_item(app, self._instances.count_waiting(app_id), self._get_backoff_end(app))
+            )
         return entries
 
     def delay(self, app: RunSpec) -> float:
@@ -299,27 +303,27 @@ class Launcher:
         instance = self._instances.next_waiting(app_id)
         if instance is None or self.delay(app := self._definition(instance)):
             return None
-        return self._clock.now() - max(instance.since, self._delayed_until(app), self._attempts.last_used(app_id))
+        return self._clock.now() - max(instance.since, self._get_backoff_end(app), self._attempts.last_used(app_id))
 
-    def declined(self, app_id: str) -> list[DeclinedOffer]:
+    def list_declined_offers(self, app_id: str) -> list[DeclinedOffer]:
         """Return the last offer of each agent, if it was declined for the configuration that is waiting now."""
         if self._instances.next_waiting(app_id) is None:
             return []
-        return self._attempts.declined(self._next_app(app_id))
+        return self._attempts.list_declined_offers(self._get_waiting_definition(app_id))
 
-    def secret_problem(self, app: RunSpec) -> str | None:
+    def find_secret_problem(self, app: RunSpec) -> str | None:
         """Return a message about the first of the app's secrets that cannot be used, or None."""
         return next((violation.message for violation in self._secrets.violations(app)), None)
 
     def roles(self, app: RunSpec) -> Collection[str]:
         return self.matcher.roles(app)
 
-    def _delayed_until(self, app: RunSpec) -> float:
+    def _get_backoff_end(self, app: RunSpec) -> float:
         """Return the end of the app's backoff in seconds since the epoch, or 0 if it has none."""
         until = self._backoff.until(app)
         return self._clock.now() + until - self._clock.monotonic() if until else 0.0
 
-    def _next_app(self, app_id: str) -> RunSpec:
+    def _get_waiting_definition(self, app_id: str) -> RunSpec:
         """Return the definition that the app's next waiting instance will run."""
         instance = self._instances.next_waiting(app_id)
         assert instance is not None
@@ -334,23 +338,26 @@ class Launcher:
         self._suppressed = False
         self._effects.revive()
 
-    def _delays(self) -> list[float]:
-        return [self._backoff.until(self._next_app(app_id)) for app_id in self._instances.waiting()]
+    def _list_backoff_ends(self) -> list[float]:
+        return [
+            self._backoff.until(self._get_waiting_definition(app_id))
+            for app_id in self._instances.list_waiting_app_ids()
+        ]
 
     # Offers.
 
-    def offers(self, offers: Sequence[Offer]) -> None:
+    def handle_offers(self, offers: Sequence[Offer]) -> None:
         """Launch what fits on these offers, and decline the others. Other work gets its turn between many launches."""
-        each_in_turn(self._clock, lambda _: None, self._use(offers))
+        each_in_turn(self._clock, lambda _: None, self._use_offers(offers))
 
-    def _use(self, offers: Sequence[Offer]) -> Iterator[None]:
+    def _use_offers(self, offers: Sequence[Offer]) -> Iterator[None]:
         """Fill a batch of offers with launches, accept those that were used, and decline the others.
 
         Afterwards, suppress offers if nothing is waiting, or ask for more if some are needed. The generator yields
         after each attempt and each answer to the master.
         """
         revives_before = self._revives.sent
-        uses = [self._begin(offer) for offer in offers]
+        uses = [self._prepare_offer(offer) for offer in offers]
         launches_left = max(_AT_ONCE, _AT_ONCE_PER_OFFER * len(uses))
 
         # One launch per offer and round spreads the instances over the agents.
@@ -359,7 +366,7 @@ class Launcher:
             has_progressed = False
             for use in uses:
                 if launches_left and (yield from self._place_one(use)):
-                    self._spreading.note(use.remaining)
+                    self._spreading.remember_offer(use.remaining)
                     launches_left -= 1
                     has_progressed = True
                 if use.is_first_round:
@@ -373,24 +380,24 @@ class Launcher:
                 yield
         self._decline(unused)
 
-        waiting = self._instances.waiting()
+        waiting = self._instances.list_waiting_app_ids()
         self._attempts.keep_only(waiting)
-        self._spreading.offers_answered(waiting)
+        self._spreading.on_offers_answered(waiting)
         if not waiting:
             self._suppress_if_idle()
 
-        def answered() -> None:
+        def on_offers_answered() -> None:
             # Without another revive, instances would wait for the rest of these offers: after a full batch, and after a
             # revive that was sent while Marathon still held them.
             if (not launches_left or self._revives.sent != revives_before) and not self._suppressed:
                 self._want_offers()
-            self._revives.answered(len(unused))
+            self._revives.record_answers(len(unused))
 
         if len(unused) == len(uses):
-            answered()
+            on_offers_answered()
         else:
             # Wait for the store, so that this runs after the accepts, which wait for it too.
-            self._effects.persist((), answered)
+            self._effects.persist((), on_offers_answered)
 
     def _suppress_if_idle(self) -> None:
         """Tell the master to send no more offers, unless reservations or jobs need them.
@@ -416,15 +423,15 @@ class Launcher:
         for seconds, declined in by_seconds.items():
             self._effects.decline(declined, seconds)
 
-    def _begin(self, offer: Offer) -> _OfferUse:
+    def _prepare_offer(self, offer: Offer) -> _OfferUse:
         """Prepare an offer for launches: confirm, resize and release the reservations in it."""
         self._first += 1
-        remaining = RemainingOffer.of(offer, self._framework_id)
+        remaining = RemainingOffer.from_offer(offer, self._framework_id)
         self._confirm_spares(remaining)
-        remaining, resizing = self.resizer.use(remaining, self._framework_id, _OPERATIONS_PER_OFFER)
-        self._spreading.note(remaining)
+        remaining, resizing = self.resizer.use_offer(remaining, self._framework_id, _OPERATIONS_PER_OFFER)
+        self._spreading.remember_offer(remaining)
 
-        turns = deque(self._instances.waiting())
+        turns = deque(self._instances.list_waiting_app_ids())
         # In a full cluster, the first app in the queue would otherwise take everything that becomes free.
         turns.rotate(-self._first % len(turns) if turns else 0)
         return _OfferUse(
@@ -440,7 +447,7 @@ class Launcher:
         If the instance is not moving, it has no other reservation, and the spare becomes its own.
         """
         for reservation_id, resources in remaining.reserved.items():
-            instance = self._instances.with_spare(reservation_id)
+            instance = self._instances.find_by_spare(reservation_id)
             if instance is None or instance.spare is None or not instance.needs_site:
                 continue
             # The reservation alone is not enough: a client will copy data into the volumes of a confirmed site.
@@ -469,7 +476,7 @@ class Launcher:
             # A new reservation shows only in a later offer. Until then, every offer would get another one.
             if instance is None or (instance.spare and instance.spare.reservation.id in self._unconfirmed):
                 continue
-            with self.faults.contained(instance.app_id, "reserve its volumes"):
+            with self.faults.contain_errors(instance.app_id, "reserve its volumes"):
                 if self._reserve_spare(use, instance):
                     return True
         return False
@@ -490,7 +497,7 @@ class Launcher:
         reservation_id = f"{safe_id(app.id)}.{uuid.UUID(int=self._random.getrandbits(128), version=4)}"
         reservation, match, operations = self._reserve(reservation_id, app, match)
         reserving = _replace(instance, spare=ReservationSite(match.agent, reservation))
-        self._instances.note(reserving)
+        self._instances.update_indexes(reserving)
         self._unconfirmed.add(reservation_id)
         self._clock.after(_CONFIRM_SECONDS, lambda: self._stop_awaiting(reservation_id))
 
@@ -523,10 +530,10 @@ class Launcher:
             # Offers also arrive for other apps, and must not let a crashing app restart before its backoff ends.
             if self._backoff.until(app) > self._clock.monotonic():
                 continue
-            if self._reviews.of(app).defect or self.faults.is_paused(app_id):
+            if self._reviews.review(app).defect or self.faults.is_paused(app_id):
                 continue
 
-            with self.faults.contained(app_id, "launch it"):
+            with self.faults.contain_errors(app_id, "launch it"):
                 if self._launch(use, instance, app):
                     return True
             yield
@@ -539,12 +546,12 @@ class Launcher:
         or was only postponed to spread it over groups. If this raises, the offer is left as it was.
         """
         # The master may refuse a definition that is over the usual limits, and with it the rest of the call.
-        is_oversized = self._reviews.of(app).is_oversized
-        if (is_oversized and use.operations) or (secrets := self._secret_values(app)) is None:
+        is_oversized = self._reviews.review(app).is_oversized
+        if (is_oversized and use.operations) or (secrets := self._resolve_secrets(app)) is None:
             return False
 
         now, remaining = self._clock.now(), use.remaining
-        attempt = self._attempts.of(app.id, instance.since)
+        attempt = self._attempts.get_or_create(app.id, instance.since)
         placed = self._instances.placement(app) if app.constraints else ()
         may_prefer_other_group = use.is_first_round and not instance.reservation
         # Leave the first round to the offers of groups that have no instance yet.
@@ -556,27 +563,27 @@ class Launcher:
         if not isinstance(match, Match):
             # Only a whole offer is recorded. What other launches have left of it would suggest too small an agent.
             if not use.launched:
-                attempt.unused(app, remaining, match, now)
+                attempt.record_unused_offer(app, remaining, match, now)
             if match == (Reason.CONSTRAINT,) and any(rule.operator == "GROUP_BY" for rule in app.constraints):
                 # It may fit once other groups have grown.
                 use.turns.append(app.id)
             return False
-        if not instance.reservation and self._spreading.passes_up(app, remaining, placed):
+        if not instance.reservation and self._spreading.should_pass_up(app, remaining, placed):
             use.turns.append(app.id)
             return False
 
-        size = checked_launch_size(app, secrets)
+        size = check_launch_size(app, secrets)
         reserve_ops: list[Offer.Operation] = []
         if app.resident and not instance.reservation:
             reservation, match, reserve_ops = self._reserve(instance.task_id, app, match)
             instance = _replace(instance, reservation=reservation)
         if instance.hostname is None and has_lasting_hostname(app):
-            instance = named(instance, app, self._instances.of_app(app.id))
-        launch = self._operation(app, instance, match, secrets)
+            instance = assign_hostname(instance, app, self._instances.list_by_app(app.id))
+        launch = self._make_launch_operation(app, instance, match, secrets)
 
         # Neither the instance nor the offer has changed so far, so an exception above leaves no half-made launch.
         use.launched.append(self._provision(instance, app, match))
-        attempt.used(remaining.agent.id, now)
+        attempt.record_used_offer(remaining.agent.id, now)
         use.remaining = remaining._replace(pool=match.left)
         use.operations += [*reserve_ops, launch]
         use.launch_bytes += size
@@ -584,7 +591,7 @@ class Launcher:
         use.turns.append(app.id)
         return True
 
-    def _secret_values(self, app: RunSpec) -> SecretValues | None:
+    def _resolve_secrets(self, app: RunSpec) -> SecretValues | None:
         """Return the values of the app's secrets, or None if one is unavailable.
 
         In that case they are retried periodically, and the app asks for offers once they are back.
@@ -599,14 +606,17 @@ class Launcher:
 
     def _retry_secrets(self, app_id: str) -> None:
         self._lacking_secrets.discard(app_id)
-        if app_id in self._instances.waiting() and self._secret_values(app := self._next_app(app_id)) is not None:
+        if (
+            app_id in self._instances.list_waiting_app_ids()
+            and self._resolve_secrets(app := self._get_waiting_definition(app_id)) is not None
+        ):
             self.enqueue(app)
 
     def _launch_job(self, use: _OfferUse) -> _Attempts:
         """Launch one run of a job on what the apps have left of an offer, and return whether one fitted."""
         if not use.suits_jobs or use.is_full:
             return False
-        for job_id in self.jobs.waiting():
+        for job_id in self.jobs.list_waiting_job_ids():
             if launch := self.jobs.launch(job_id, use.remaining):
                 use.remaining = use.remaining._replace(pool=launch.left)
                 use.launch_bytes += launch.launch_bytes
@@ -638,7 +648,7 @@ class Launcher:
                 # Until the volumes have been offered, the entry keeps Marathon from suppressing offers.
                 if id in self._unneeded and find_volumes(resources, self._unneeded[id]) is not None:
                     del self._unneeded[id]
-                yield from release_operations(resources)
+                yield from make_release_operations(resources)
 
     def _reserve(self, id: str, app: RunSpec, match: Match) -> tuple[Reservation, Match, list[Offer.Operation]]:
         """Prepare a new reservation for everything that the match takes.
@@ -649,33 +659,36 @@ class Launcher:
         principal = self._options.principal or ""
         reservation = new_reservation(app, id, match.volumes, self._random)
 
-        def reserved(resources: Iterable[Resource]) -> list[Resource]:
+        def mark_reserved(resources: Iterable[Resource]) -> list[Resource]:
             return reserve(resources, reservation.id, self._framework_id, self._options.role, principal)
 
         allocations = tuple(
-            allocation._replace(resources=tuple(reserved(allocation.resources))) for allocation in match.allocations
+            allocation._replace(resources=tuple(mark_reserved(allocation.resources)))
+            for allocation in match.allocations
         )
         volumes = tuple(
-            volume_on(disk, record, principal)
-            for disk, record in zip(reserved(match.volumes), reservation.volumes, strict=True)
+            make_volume(disk, record, principal)
+            for disk, record in zip(mark_reserved(match.volumes), reservation.volumes, strict=True)
         )
         match = match._replace(allocations=allocations, volumes=volumes)
-        return reservation, match, reserve_operations(match.resources, volumes)
+        return reservation, match, make_reserve_operations(match.resources, volumes)
 
-    def _operation(self, spec: RunSpec, instance: Instance, match: Match, secrets: SecretValues) -> Offer.Operation:
+    def _make_launch_operation(
+        self, spec: RunSpec, instance: Instance, match: Match, secrets: SecretValues
+    ) -> Offer.Operation:
         """Return the operation that launches an app's task, or a pod's task group with its own executor."""
         is_checked_early = instance.id in self._checked_early
         self._checked_early.discard(instance.id)
 
         if isinstance(spec, Pod):
-            tasks = task_group(spec, instance, match, self._options.task_users.default(spec.id), secrets)
+            tasks = make_task_group(spec, instance, match, self._options.task_users.default(spec.id), secrets)
             group = _Operation.LaunchGroup(
-                executor_info(spec, instance, match, self._framework_id),
+                make_executor_info(spec, instance, match, self._framework_id),
                 TaskGroupInfo(tuple(map(ask_for_early_check, tasks) if is_checked_early else tasks)),
             )
             return _Operation(type=_Operation.Type.LAUNCH_GROUP, launch_group=group)
 
-        task = task_info(spec, instance.task_id, match, self._options, secrets, hostname_at_launch(instance, spec))
+        task = make_task_info(spec, instance.task_id, match, self._options, secrets, hostname_at_launch(instance, spec))
         if is_checked_early:
             task = ask_for_early_check(task)
         return _Operation(type=_Operation.Type.LAUNCH, launch=_Operation.Launch((task,)))
@@ -683,7 +696,7 @@ class Launcher:
     def _provision(self, instance: Instance, app: RunSpec, match: Match) -> Instance:
         """Mark the instance as Provisioned in memory, with the tasks that are about to be launched, and return it."""
         now = self._clock.now()
-        tasks = _task_records(app, instance, match, now)
+        tasks = _make_task_records(app, instance, match, now)
         provisioned = _replace(
             instance,
             app=app,
@@ -696,7 +709,7 @@ class Launcher:
 
         # This takes it out of the queue before it is stored, so the next offer cannot launch it again, and constraints
         # already count it.
-        self._instances.note(provisioned)
+        self._instances.update_indexes(provisioned)
         return provisioned
 
 
@@ -711,12 +724,12 @@ def _may_go_to(instance: Instance, agent: TaskAgent) -> bool:
     return not is_current_host and instance.move.host in ("", agent.host)
 
 
-def _task_records(spec: RunSpec, instance: Instance, match: Match, now: float) -> tuple[InstanceTask, ...]:
+def _make_task_records(spec: RunSpec, instance: Instance, match: Match, now: float) -> tuple[InstanceTask, ...]:
     """Return Marathon's records of the tasks to launch: one for an app, and one for each container of a pod."""
     if isinstance(spec, Pod):
         return tuple(
             InstanceTask(
-                id=instance.task_of(container.name),
+                id=instance.make_container_task_id(container.name),
                 staged_at=now,
                 ports=allocation.ports,
                 container=container.name,
@@ -747,12 +760,12 @@ class LaunchDelays:
 
     def until(self, app: RunSpec) -> float:
         """Return the earliest time of the app's next launch, or 0 if it has no delay."""
-        delay = self._delays.get(_key(app))
+        delay = self._delays.get(_make_delay_key(app))
         return delay.until if delay else 0.0
 
-    def failed(self, app: RunSpec, now: float) -> float:
+    def record_failure(self, app: RunSpec, now: float) -> float:
         """Lengthen the app's delay after a failure, and return the earliest time of its next launch."""
-        last = self._delays.get(_key(app))
+        last = self._delays.get(_make_delay_key(app))
         longest = float(app.maxLaunchDelaySeconds)
         # After a long quiet time the delay starts over, or rare failures would add up to the longest one.
         if last is None or now > last.until + longest:
@@ -760,7 +773,7 @@ class LaunchDelays:
         else:
             seconds = last.seconds * app.backoffFactor
         seconds = min(seconds, longest)
-        self._delays[_key(app)] = _Delay(seconds, now + seconds)
+        self._delays[_make_delay_key(app)] = _Delay(seconds, now + seconds)
         return now + seconds
 
     def reset(self, app_id: str) -> None:
@@ -769,7 +782,7 @@ class LaunchDelays:
             del self._delays[key]
 
 
-def _key(app: RunSpec) -> tuple[str, str]:
+def _make_delay_key(app: RunSpec) -> tuple[str, str]:
     return app.id, config_version(app)
 
 
@@ -795,13 +808,15 @@ class LaunchAttempt:
         self.declined: dict[str, DeclinedOffer] = {}
         """The last offer of each agent that did not suit `configuration`."""
 
-    def used(self, agent_id: str, now: float) -> None:
+    def record_used_offer(self, agent_id: str, now: float) -> None:
         self._processed += 1
         self.last_used = now
         self.declined.pop(agent_id, None)
         self._of_agent[agent_id] = ()
 
-    def unused(self, app: RunSpec, remaining: RemainingOffer, reasons: Sequence[Reason], now: float) -> None:
+    def record_unused_offer(
+        self, app: RunSpec, remaining: RemainingOffer, reasons: Sequence[Reason], now: float
+    ) -> None:
         """Count an offer that did not fit the app, and remember it and the reasons as its agent's latest."""
         offer = remaining.offer
         if self.configuration != config_version(app):
@@ -822,7 +837,7 @@ class LaunchAttempt:
         if len(self._offers) > _MOST_OFFERS_KEPT:
             del self._offers[next(iter(self._offers))]
 
-    def item(self, app: RunSpec, count: int, delayed_until: float) -> QueueItem:
+    def to_queue_item(self, app: RunSpec, count: int, delayed_until: float) -> QueueItem:
         last = Counter(reasons[0] for reasons in self._of_agent.values() if reasons)
         return QueueItem(
             app=app,
@@ -833,8 +848,8 @@ class LaunchAttempt:
             unused=self._unused,
             last_unused_at=self._last_unused,
             last_used_at=self.last_used,
-            reject_launch_attempt=_summary(self._declined, self._processed),
-            reject_last_offers=_summary(last, len(self._of_agent)),
+            reject_launch_attempt=_summarize_rejections(self._declined, self._processed),
+            reject_last_offers=_summarize_rejections(last, len(self._of_agent)),
             last_unused_offers=tuple(self._offers.values()),
         )
 
@@ -845,7 +860,7 @@ class LaunchAttempts:
     def __init__(self) -> None:
         self._attempts: dict[str, LaunchAttempt] = {}
 
-    def of(self, app_id: str, since: float) -> LaunchAttempt:
+    def get_or_create(self, app_id: str, since: float) -> LaunchAttempt:
         """Return the app's statistics. If it has none yet, they begin at `since`."""
         attempt = self._attempts.get(app_id)
         if attempt is None:
@@ -857,7 +872,7 @@ class LaunchAttempts:
         attempt = self._attempts.get(app_id)
         return (attempt and attempt.last_used) or 0.0
 
-    def declined(self, app: RunSpec) -> list[DeclinedOffer]:
+    def list_declined_offers(self, app: RunSpec) -> list[DeclinedOffer]:
         """Return the last offer of each agent that was declined for this configuration of the app."""
         attempt = self._attempts.get(app.id)
         return list(attempt.declined.values()) if attempt and attempt.configuration == config_version(app) else []
@@ -869,7 +884,7 @@ class LaunchAttempts:
             del self._attempts[app_id]
 
 
-def _summary(declined: Counter[Reason], processed: int) -> dict[str, tuple[int, int]]:
+def _summarize_rejections(declined: Counter[Reason], processed: int) -> dict[str, tuple[int, int]]:
     """Return two numbers for each reason: the offers declined for it, and those that passed all earlier reasons."""
     summary = {}
     for reason in Reason:

@@ -27,7 +27,7 @@ from mesosctl.runtime.marathon.core.deployments import (
     TooManyDeploymentsError,
     UnknownDeploymentError,
     plan,
-    reverted,
+    revert_deployment,
 )
 from mesosctl.runtime.marathon.core.diagnosis import Diagnoser
 from mesosctl.runtime.marathon.core.effects import (
@@ -47,7 +47,7 @@ from mesosctl.runtime.marathon.core.host_sight import HostSight
 from mesosctl.runtime.marathon.core.instance_lifecycle import InstanceLifecycle
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
-from mesosctl.runtime.marathon.core.offer_resources import reservation_violations
+from mesosctl.runtime.marathon.core.offer_resources import find_reservation_violations
 from mesosctl.runtime.marathon.core.port_checks import PortChecks
 from mesosctl.runtime.marathon.core.reconciler import DesiredState, HealthView, ReconcileQueue, reconcile
 from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks, is_record
@@ -148,14 +148,14 @@ class Marathon:
         self._queue = ReconcileQueue(clock, self._reconcile_app)
         self._instances = Instances(clock, effects, self._queue.add)
         self._launcher = Launcher(
-            options, clock, effects, self._instances, self._definition, self._random, self.secrets
+            options, clock, effects, self._instances, self._choose_definition, self._random, self.secrets
         )
         self.jobs, self.matcher = self._launcher.jobs, self._launcher.matcher
         self.secrets.more_users = lambda: self.jobs.apps
 
         self._replaced = ReplacedTasks(clock, effects)
         self._sight = HostSight(clock, effects)
-        self._health = HealthChecks(clock, effects, self._instances, self._sight, self._unhealthy, self._queue.add)
+        self._health = HealthChecks(clock, effects, self._instances, self._sight, self._on_unhealthy, self._queue.add)
         self._readiness = ReadinessChecks(clock, effects, self._instances, self._queue.add)
         self.ports = PortChecks(clock, effects, self._instances, lambda: self.has_names)
         self.history = Histories(clock, effects, lambda app_id: app_id in self._specs)
@@ -174,8 +174,8 @@ class Marathon:
             self.crashes,
             self.agents,
             self._replaced,
-            self._definition,
-            self._ready,
+            self._choose_definition,
+            self._is_ready,
             self._may_serve,
         )
 
@@ -191,7 +191,7 @@ class Marathon:
             self.history,
             self._replaced,
             self._sight,
-            self._definition,
+            self._choose_definition,
             self._queue.run_soon,
         )
         self.residents = ResidentInstances(
@@ -207,13 +207,15 @@ class Marathon:
 
         self._view = HealthView(
             healthy=self._health_for_kills,
-            ready=self._ready,
+            ready=self._is_ready,
             heard=self._health.heard,
             serves=lambda instance: self.upstream_state(instance) == "ready",
             may_serve=self._may_serve,
         )
         self._giving_way = GivingWay(clock, self._instances, self._launcher, self._view, self._reconcile_now)
-        self._deployments = Deployments(clock, effects, self._queue.add, self._stopped, self._finished)
+        self._deployments = Deployments(
+            clock, effects, self._queue.add, self._on_app_removed, self._on_deployment_finished
+        )
 
     def start(self, snapshot: Snapshot) -> None:
         """Begin to lead, with the state from the store.
@@ -231,16 +233,16 @@ class Marathon:
         for deployment in snapshot.deployments:
             self._deployments.add(deployment)
         for instance in instances:
-            with self._launcher.faults.contained(instance.app_id, f"resume {instance.id}"):
+            with self._launcher.faults.contain_errors(instance.app_id, f"resume {instance.id}"):
                 self._lifecycle.resume(instance)
                 self.residents.resume(instance)
         for deployment in snapshot.deployments:
             self._deployments.begin(deployment.id)
 
         self._queue_all()
-        self._every(self._options.scale_first, self._options.scale_interval, self._queue_all)
-        self._every(_OVERDUE_SECONDS, _OVERDUE_SECONDS, self._check_overdue)
-        self._every(self._options.reconcile_first, self._options.reconcile_interval, self._reconcile_old_tasks)
+        self._repeat_every(self._options.scale_first, self._options.scale_interval, self._queue_all)
+        self._repeat_every(_OVERDUE_SECONDS, _OVERDUE_SECONDS, self._check_overdue)
+        self._repeat_every(self._options.reconcile_first, self._options.reconcile_interval, self._reconcile_old_tasks)
         self._queue.run()
 
     # The API.
@@ -273,19 +275,19 @@ class Marathon:
 
     def instances(self, app_id: str | None = None) -> list[Instance]:
         """Return the instances of one app or of all, including those that wait to be launched."""
-        return self._instances.all() if app_id is None else self._instances.of_app(app_id)
+        return self._instances.all() if app_id is None else self._instances.list_by_app(app_id)
 
-    def instance_of(self, task_id: str) -> Instance | None:
+    def find_instance(self, task_id: str) -> Instance | None:
         """Return the instance that has this id, or whose current or next task has it."""
         instances = self._instances
-        return instances.of_task(task_id) or instances.get(task_id) or instances.of_next_task(task_id)
+        return instances.find_by_task(task_id) or instances.get(task_id) or instances.find_by_next_task(task_id)
 
     def volume_sizes(self, app: RunSpec) -> VolumeSizes:
-        return existing_sizes(self._instances.of_app(app.id))
+        return existing_sizes(self._instances.list_by_app(app.id))
 
     def health(self, instance: Instance) -> tuple[HealthResult | None, ...]:
         """Return the latest result of each of the instance's health checks, or None for a check without one."""
-        return self._health.shown(instance)
+        return self._health.get_results_for_clients(instance)
 
     def healthy(self, instance: Instance) -> bool | None:
         """Return whether the instance is healthy, or None if that is unknown or it has no health checks."""
@@ -295,9 +297,9 @@ class Marathon:
     def deployments(self) -> list[Progress]:
         return self._deployments.all(self._readiness.results)
 
-    def deploying(self, app_id: str) -> tuple[str, ...]:
+    def list_deployment_ids(self, app_id: str) -> tuple[str, ...]:
         """Return the ids of the running deployments that change the app."""
-        return self._deployments.locking((app_id,))
+        return self._deployments.find_locking_ids((app_id,))
 
     def readiness(self, app_id: str) -> tuple[ReadinessResult, ...]:
         return self._readiness.results(app_id)
@@ -305,8 +307,8 @@ class Marathon:
     def passes_readiness(self, instance: Instance) -> bool:
         """Return False while a deployment waits for the readiness checks of this instance, otherwise True."""
         spec = self._specs.get(instance.app_id)
-        is_new = spec is not None and spec.version == instance.app.version and bool(self.deploying(spec.id))
-        return not is_new or self._readiness.passed(instance)
+        is_new = spec is not None and spec.version == instance.app.version and bool(self.list_deployment_ids(spec.id))
+        return not is_new or self._readiness.has_passed(instance)
 
     def is_leaving(self, instance: Instance) -> bool:
         """Return whether the instance's task is being killed, or is about to be."""
@@ -329,7 +331,7 @@ class Marathon:
 
         An instance is listed before it is ready, because it may need its own name to become so.
         """
-        instances = [instance for instance in self._instances.of_app(app_id) if not self.is_leaving(instance)]
+        instances = [instance for instance in self._instances.list_by_app(app_id) if not self.is_leaving(instance)]
         running = [instance for instance in instances if instance.condition is Condition.RUNNING]
         lost = [instance for instance in instances if instance.condition.unreachable and self._may_serve(instance)]
         if lost and not any(map(self._view.serves, running)):
@@ -352,14 +354,14 @@ class Marathon:
     def has_names(self) -> bool:
         return self._lifecycle.kills.has_names
 
-    def diagnosis(self, app: RunSpec) -> Diagnosis:
+    def diagnose(self, app: RunSpec) -> Diagnosis:
         """Return the status of an app or a pod, and its cause."""
-        turn, urls = self._deployments.turn(app.id), self.serving.urls(app)
-        return self._diagnoser.of(app, turn=turn, connected=self._connected, urls=urls)
+        turn, urls = self._deployments.find_turn(app.id), self.serving.list_urls(app)
+        return self._diagnoser.diagnose(app, turn=turn, connected=self._connected, urls=urls)
 
-    def diagnoses(self) -> list[Diagnosis]:
+    def diagnose_all(self) -> list[Diagnosis]:
         """Return the diagnoses of all apps and pods, sorted by id."""
-        return [self.diagnosis(self._specs[app_id]) for app_id in sorted(self._specs)]
+        return [self.diagnose(self._specs[app_id]) for app_id in sorted(self._specs)]
 
     def set_aside(self) -> list[SetAside]:
         """Return the apps, pods and jobs that Marathon cannot act on, each with the reason."""
@@ -371,7 +373,7 @@ class Marathon:
         return [*items, *self.jobs.set_aside()]
 
     def new_instance_id(self, app: RunSpec) -> str:
-        return f"{safe_id(app.id)}.instance-{self._uuid()}"
+        return f"{safe_id(app.id)}.instance-{self._make_uuid()}"
 
     def reconcile_soon(self) -> None:
         """Schedule a run of the reconcile queue, to act on what was changed through `residents`."""
@@ -417,13 +419,15 @@ class Marathon:
 
         if force:
             now = self._clock.now()
-            self._record(history_changes.cancelled(deployment, "deployment cancelled", now, by, self._trouble))
+            self._record_history(
+                history_changes.make_cancel_events(deployment, "deployment cancelled", now, by, self._describe_trouble)
+            )
             self._deployments.cancel(deployment_id, "cancelled")
             self._queue.run()
             return None
 
         return self._update(
-            lambda root: reverted(root, deployment, self.volume_sizes),
+            lambda root: revert_deployment(root, deployment, self.volume_sizes),
             force=True,
             returned=set(deployment.affected),
             by=by,
@@ -437,14 +441,14 @@ class Marathon:
         With `scale`, their apps are scaled down instead, and that deployment is returned; this can raise as
         `update_root` does. With `wipe`, the instances are removed along with their reservations.
         """
-        instances = {i.id: i for i in map(self.instance_of, ids) if i is not None}
+        instances = {i.id: i for i in map(self.find_instance, ids) if i is not None}
         if scale:
             return self._scale_down(instances, force, by)
 
         for instance in instances.values():
             if instance.agent:
                 message = f"instance on {instance.agent.host} {'wiped' if wipe else 'killed'} on request"
-                self.history.incident(instance, EventKind.KILLED, message, by=by)
+                self.history.record_incident(instance, EventKind.KILLED, message, by=by)
             if wipe:
                 self._lifecycle.stop(instance)
             else:
@@ -454,52 +458,52 @@ class Marathon:
 
     # The master.
 
-    def connected(self, region: str | None = None, framework_id: str = "") -> None:
+    def on_connected(self, region: str | None = None, framework_id: str = "") -> None:
         """Reconcile all tasks and resume launches and kills, now that Marathon has subscribed to a master.
 
         `region` is the master's region. Apps run there unless they ask for another one.
         """
         self._connected, self._connected_at = True, self._clock.monotonic()
-        self._lifecycle.connected()
-        self.agents.connected()
+        self._lifecycle.on_connected()
+        self.agents.on_connected()
         self._reconcile_tasks()
-        self._launcher.connected(framework_id, region)
+        self._launcher.on_connected(framework_id, region)
 
-    def disconnected(self) -> None:
+    def on_disconnected(self) -> None:
         self._connected = False
-        self._lifecycle.disconnected()
-        self._launcher.disconnected()
-        self.agents.disconnected()
+        self._lifecycle.on_disconnected()
+        self._launcher.on_disconnected()
+        self.agents.on_disconnected()
 
-    def offers(self, offers: Sequence[Offer]) -> None:
+    def handle_offers(self, offers: Sequence[Offer]) -> None:
         """Accept or decline each of these offers. That happens at once, unless there is much to launch."""
-        for instance in self._launcher.stranded_on(offers):
+        for instance in self._launcher.find_stranded_in_offers(offers):
             self._lifecycle.kill(instance)
         self._review_lost_tasks(offers)
-        self.agents.offered(offers)
-        self._launcher.offers(offers)
+        self.agents.on_offers(offers)
+        self._launcher.handle_offers(offers)
         self._queue.run_soon()
 
-    def status(self, status: TaskStatus) -> None:
+    def handle_status(self, status: TaskStatus) -> None:
         """Apply a status update. It is acknowledged once its consequences are stored."""
-        self.agents.heard_of(status.task_id.value)
-        if not self.jobs.status(status):
-            self._lifecycle.status(status)
+        self.agents.note_task_status(status.task_id.value)
+        if not self.jobs.handle_status(status):
+            self._lifecycle.handle_status(status)
         self._queue.run_soon()
 
     # Probes.
 
-    def probed(self, probe: Probe, result: ProbeResult) -> None:
+    def handle_probe_result(self, probe: Probe, result: ProbeResult) -> None:
         """Pass the result of a probe to the check that sent it."""
         match probe.purpose:
             case Purpose.HEALTH:
-                self._health.probed(probe, result)
+                self._health.handle_probe_result(probe, result)
             case Purpose.READINESS:
-                self._readiness.probed(probe, result)
+                self._readiness.handle_probe_result(probe, result)
             case Purpose.PORT:
-                self.ports.probed(probe, result)
+                self.ports.handle_probe_result(probe, result)
             case Purpose.HOST:
-                self._sight.probed(probe, result)
+                self._sight.handle_probe_result(probe, result)
         self._queue.run_soon()
 
     # Changes of the tree.
@@ -527,12 +531,12 @@ class Marathon:
         target = versioned(old, new, version, restart=restart, returned=returned)
 
         violations = validate_group(target, old, self.volume_sizes)
-        violations += reservation_violations(old, target, self._options)
+        violations += find_reservation_violations(old, target, self._options)
         if violations:
             raise ValidationError(*violations)
 
         kill_ids = {app_id: tuple(ids) for app_id, ids in (kills or {}).items()}
-        deployment = plan(self._uuid(), old, target, version, self._stale, kill_ids)
+        deployment = plan(self._make_uuid(), old, target, version, self._has_stale_instances, kill_ids)
         changes: list[StateChange] = [RootChanged(old, target)] if target is not old else []
         if deployment.steps:
             changes.append(DeploymentAdded(deployment))
@@ -541,13 +545,13 @@ class Marathon:
         new_apps = apps(target)
         return PlannedUpdate(deployment, changes, apps=new_apps, specs={**new_apps, **pods(target)}, returned=returned)
 
-    def overridden_by(self, deployment: Deployment, *, force: bool) -> tuple[str, ...]:
+    def find_overridden(self, deployment: Deployment, *, force: bool) -> tuple[str, ...]:
         """Return the ids of the running deployments that a new one would replace.
 
         Raise LockedError if there are any and `force` is not set, and TooManyDeploymentsError if there is no room for
         another deployment.
         """
-        locking = self._deployments.locking(deployment.affected)
+        locking = self._deployments.find_locking_ids(deployment.affected)
         if locking and not force:
             raise LockedError(locking)
         if deployment.steps and len(self._deployments) - len(locking) >= self._options.max_deployments:
@@ -562,9 +566,9 @@ class Marathon:
         deployment, old_specs, now = planned.deployment, self._specs, self._clock.now()
         assert deployment.original is self._root
         history: list[tuple[str, HistoryEvent]] = []
-        for overridden in filter(None, map(self._deployments.get, self.overridden_by(deployment, force=force))):
+        for overridden in filter(None, map(self._deployments.get, self.find_overridden(deployment, force=force))):
             message = "deployment cancelled" if planned.returned else "deployment overridden by a newer one"
-            history += history_changes.cancelled(overridden, message, now, by, self._trouble)
+            history += history_changes.make_cancel_events(overridden, message, now, by, self._describe_trouble)
             self._deployments.cancel(overridden.id, f"overridden by {deployment.id}")
 
         self._version = max(self._version, deployment.version)
@@ -573,8 +577,10 @@ class Marathon:
             self._launcher.faults.forget(app_id)
         if deployment.steps:
             self._deployments.add(deployment)
-        history += history_changes.begun(deployment, old_specs, self._specs, planned.returned, now, by)
-        self._effects.persist([*planned.changes, *self.history.add(history)], lambda: self._begin(deployment))
+        history += history_changes.make_start_events(deployment, old_specs, self._specs, planned.returned, now, by)
+        self._effects.persist(
+            [*planned.changes, *self.history.add(history)], lambda: self._begin_deployment(deployment)
+        )
         return deployment
 
     def _update(
@@ -593,10 +599,10 @@ class Marathon:
         planned = self.plan_update(old, change(old), version=version, restart=restart, returned=returned, kills=kills)
         return self.commit_update(planned, force=force, by=by)
 
-    def _begin(self, deployment: Deployment) -> None:
+    def _begin_deployment(self, deployment: Deployment) -> None:
         """Publish the events of a deployment that has been stored, and start its first step."""
         self._publish(events.group_change_success("/", deployment.version))
-        for event in events.changed_checks(deployment):
+        for event in events.make_health_check_events(deployment):
             self._publish(event)
         if deployment.steps:
             self._deployments.begin(deployment.id)
@@ -604,16 +610,16 @@ class Marathon:
             self._publish(events.deployment_success(deployment))
         self._queue.run()
 
-    def _finished(self, deployment: Deployment) -> None:
-        events = history_changes.finished(deployment, self._clock.now())
-        self._record((app_id, event) for app_id, event in events if app_id in self._specs)
+    def _on_deployment_finished(self, deployment: Deployment) -> None:
+        events = history_changes.make_finish_events(deployment, self._clock.now())
+        self._record_history((app_id, event) for app_id, event in events if app_id in self._specs)
 
-    def _trouble(self, app_id: str) -> str:
+    def _describe_trouble(self, app_id: str) -> str:
         """Return what is wrong with an app's current configuration, or "" if nothing is."""
-        symptoms = self.diagnosis(self._specs[app_id]).symptoms if app_id in self._specs else ()
+        symptoms = self.diagnose(self._specs[app_id]).symptoms if app_id in self._specs else ()
         return symptoms[0].reason if symptoms else ""
 
-    def _record(self, events: Iterable[tuple[str, HistoryEvent]]) -> None:
+    def _record_history(self, events: Iterable[tuple[str, HistoryEvent]]) -> None:
         self._effects.persist(self.history.add(events), lambda: None)
 
     def _set_root(self, root: Group) -> None:
@@ -636,15 +642,15 @@ class Marathon:
 
         return self._update(change, force=force, kills=by_app, by=by)
 
-    def _stale(self, app: RunSpec) -> bool:
+    def _has_stale_instances(self, app: RunSpec) -> bool:
         """Return whether the app has instances of another configuration."""
         configuration = config_version(app)
-        return any(config_version(instance.app) != configuration for instance in self._instances.of_app(app.id))
+        return any(config_version(instance.app) != configuration for instance in self._instances.list_by_app(app.id))
 
-    def _stopped(self, app_id: str) -> None:
+    def _on_app_removed(self, app_id: str) -> None:
         """Clean up after an app that was removed, now that its last instance is gone."""
         self._launcher.forget(app_id)
-        for record in self._replaced.of_app(app_id):
+        for record in self._replaced.list_by_app(app_id):
             self._replaced.drop(record)
         self._effects.persist((LastFailureChanged(app_id, None),), lambda: None)
         self._publish(events.app_terminated(app_id))
@@ -653,7 +659,7 @@ class Marathon:
 
     def _queue_all(self) -> None:
         """Add every app that has a definition or instances to the reconcile queue."""
-        for app_id in (*self._specs, *self._instances.apps()):
+        for app_id in (*self._specs, *self._instances.list_app_ids()):
             self._queue.add(app_id)
 
     def _reconcile_now(self, app_id: str) -> None:
@@ -661,7 +667,7 @@ class Marathon:
         self._queue.run()
 
     def _reconcile_app(self, app_id: str) -> None:
-        with self._launcher.faults.contained(app_id, "start and stop its instances"):
+        with self._launcher.faults.contain_errors(app_id, "start and stop its instances"):
             self._launch_and_kill(app_id)
             self.ports.follow(app_id, self._specs.get(app_id))
 
@@ -671,7 +677,7 @@ class Marathon:
         The desired state comes from the deployment that locks the app, or else from the tree. Large changes are made in
         batches, and the app is queued again for the rest.
         """
-        instances = self._instances.of_app(app_id)
+        instances = self._instances.list_by_app(app_id)
         desired = self._deployments.desired_state(app_id)
         if desired is None:
             app = self._specs.get(app_id)
@@ -683,10 +689,10 @@ class Marathon:
 
         result = reconcile(desired, instances, self._view)
         if not (result.kill or result.launch):
-            self._make_way(desired)
+            self._stop_instance_to_make_room(desired)
 
         batch = max(_AT_ONCE, len(instances) // _BATCHES_PER_APP)
-        launches = min(result.launch, self._room_in_queue(app_id))
+        launches = min(result.launch, self._count_room_in_queue(app_id))
         for instance in result.kill[:batch]:
             if desired.remove:
                 self._lifecycle.stop(instance)
@@ -697,24 +703,24 @@ class Marathon:
         if max(len(result.kill), launches) > batch:
             self._queue.add(app_id)
         if result.done:
-            self._deployments.done(app_id)
+            self._deployments.on_app_done(app_id)
 
-    def _make_way(self, desired: DesiredState) -> None:
+    def _stop_instance_to_make_room(self, desired: DesiredState) -> None:
         """Stop one old instance if it keeps a new one from fitting (see `giving_way.py`)."""
         seconds_connected = self._clock.monotonic() - self._connected_at if self._connected else 0.0
         if (instance := self._giving_way.choose(desired, seconds_connected)) and instance.agent:
             message = f"instance on {instance.agent.host} stopped to make room for its successor"
-            self.history.incident(instance, EventKind.KILLED, message)
+            self.history.record_incident(instance, EventKind.KILLED, message)
             self._lifecycle.stop(instance)
 
     def _lacks_room(self, desired: DesiredState, instances: Sequence[Instance]) -> bool:
         """Return whether an instance that is to be replaced is waiting for its reservation to grow."""
         resizer, configuration = self._launcher.resizer, config_version(desired.app)
-        resizer.review(desired.app.id, is_deploying=bool(self.deploying(desired.app.id)))
+        resizer.review(desired.app.id, is_deploying=bool(self.list_deployment_ids(desired.app.id)))
         old = (instance for instance in instances if instance.task and config_version(instance.app) != configuration)
         return desired.count > 0 and any(resizer.is_lacking(instance) for instance in old)
 
-    def _room_in_queue(self, app_id: str) -> int:
+    def _count_room_in_queue(self, app_id: str) -> int:
         """Return how many more of the app's instances may be added to the launch queue.
 
         A stored app may be over the limits. It can still fill a small queue, and gets its other instances as these
@@ -733,7 +739,7 @@ class Marathon:
         # Versions may run ahead of the clock.
         created = max(now, seconds(self._version))
 
-        stopped = [instance for instance in self._instances.of_app(app.id) if instance.goal is Goal.STOPPED]
+        stopped = [instance for instance in self._instances.list_by_app(app.id) if instance.goal is Goal.STOPPED]
         # In an upgrade, reuse the instances that it has just stopped rather than others with older data.
         if desired.replace:
             stopped.sort(key=lambda instance: instance.since, reverse=True)
@@ -745,14 +751,14 @@ class Marathon:
             self._instances.put(Instance(id=self.new_instance_id(app), app=app, since=now, created=created))
             self._launcher.enqueue(app)
 
-    def _definition(self, instance: Instance) -> RunSpec:
+    def _choose_definition(self, instance: Instance) -> RunSpec:
         """Return the definition that a waiting instance should run: the newest that its app's deployment allows."""
         desired = self._deployments.desired_state(instance.app_id)
         if desired:
             return desired.app
         return self._specs.get(instance.app_id, instance.app)
 
-    def _ready(self, instance: Instance) -> bool:
+    def _is_ready(self, instance: Instance) -> bool:
         """Return whether the instance runs and has passed its checks. This starts readiness checks if necessary."""
         if instance.condition is not Condition.RUNNING or instance.goal is not Goal.RUNNING:
             return False
@@ -760,8 +766,8 @@ class Marathon:
             return False
         return self._readiness.ready(instance)
 
-    def _unhealthy(self, instance: Instance, reason: str) -> None:
-        self._lifecycle.unhealthy(instance, reason)
+    def _on_unhealthy(self, instance: Instance, reason: str) -> None:
+        self._lifecycle.kill_unhealthy(instance, reason)
 
     # Tasks that Marathon cannot reach.
 
@@ -843,7 +849,7 @@ class Marathon:
         self._reconcile_tasks(_OVERDUE_SECONDS)
         self.jobs.reconcile(_OVERDUE_SECONDS)
 
-    def _every(self, first: float, interval: float, act: Callable[[], None]) -> None:
+    def _repeat_every(self, first: float, interval: float, act: Callable[[], None]) -> None:
         """Call `act` after `first` seconds and then every `interval`, each time followed by the reconcile queue."""
 
         def again() -> None:
@@ -853,8 +859,8 @@ class Marathon:
 
         self._clock.after(first, again)
 
-    def _uuid(self) -> str:
+    def _make_uuid(self) -> str:
         return str(uuid.UUID(int=self._random.getrandbits(128), version=4))
 
     def _publish(self, event: events.Event) -> None:
-        self._effects.publish(events.stamped(event, self._clock.now()))
+        self._effects.publish(events.add_timestamp(event, self._clock.now()))

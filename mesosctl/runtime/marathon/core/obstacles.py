@@ -14,9 +14,9 @@ from mesosctl.runtime.marathon.core.offer_matching import (
     PlacedAgents,
     Reason,
     RemainingOffer,
-    demands,
-    field_value,
-    taken_values,
+    count_taken_values,
+    get_field_value,
+    list_demands,
 )
 from mesosctl.runtime.marathon.core.structs import TaskAgent
 from mesosctl.runtime.protocol.offers import Offer
@@ -65,21 +65,27 @@ class Obstacle(NamedTuple):
     """The hosts of the agents that are at fault, if any."""
 
 
-def obstacle(app: RunSpec, declined: Sequence[DeclinedOffer], placed: PlacedAgents, roles: Collection[str]) -> Obstacle:
+def find_obstacle(
+    app: RunSpec, declined: Sequence[DeclinedOffer], placed: PlacedAgents, roles: Collection[str]
+) -> Obstacle:
     """Return what rules out the agents that come closest to fitting the app.
 
     The agents are narrowed down step by step: by constraints, then maintenance, roles and reserved GPUs, then
     resources, and last ports. The step that leaves no agent is the obstacle. `placed` are the agents of the app's other
     instances.
     """
-    matches = tuple(_matches(app, [refusal.offer.agent for refusal in declined], placed))
+    matches = tuple(_count_constraint_matches(app, [refusal.offer.agent for refusal in declined], placed))
     candidates = [refusal for refusal in declined if Reason.CONSTRAINT not in refusal.reasons]
     if not candidates:
-        return Obstacle("constraint", _too_slow(app, declined) or _unmet(matches, len(declined)), matches)
+        return Obstacle(
+            "constraint",
+            _describe_slow_constraint(app, declined) or _describe_unmet_constraints(matches, len(declined)),
+            matches,
+        )
     is_constrained = len(candidates) < len(declined)
 
     # Repairing Docker is the shortest way out, whatever the other agents lack.
-    if docker := stopped_docker(candidates):
+    if docker := find_docker_obstacle(candidates):
         return docker._replace(constraints=matches)
 
     for reason, cause, message in _EXCLUDED:
@@ -87,12 +93,12 @@ def obstacle(app: RunSpec, declined: Sequence[DeclinedOffer], placed: PlacedAgen
         if not candidates:
             return Obstacle(cause, message, matches)
 
-    if shortages := tuple(_shortages(app, candidates, roles)):
+    if shortages := tuple(_find_shortages(app, candidates, roles)):
         return Obstacle("resources", _describe_shortages(shortages, is_constrained=is_constrained), matches, shortages)
     return Obstacle("ports", _describe_missing_ports(app), matches)
 
 
-def stopped_docker(declined: Sequence[DeclinedOffer]) -> Obstacle | None:
+def find_docker_obstacle(declined: Sequence[DeclinedOffer]) -> Obstacle | None:
     """Return the obstacle for the agents on which the instance would fit if their Docker were running, if any."""
     hosts = tuple(sorted({refusal.offer.agent.host for refusal in declined if refusal.reasons == (Reason.DOCKER,)}))
     if not hosts:
@@ -109,7 +115,7 @@ def _describe_shortages(shortages: Sequence[Shortage], *, is_constrained: bool) 
     """
     offer = "offer that meets its constraints" if is_constrained else "offer"
     lacking = [shortage for shortage in shortages if shortage.largest_offer < shortage.needed]
-    needs = " and ".join(map(_amount, lacking or shortages))
+    needs = " and ".join(map(_format_amount, lacking or shortages))
     if not lacking:  # each resource is on offer, but on different agents
         return f"needs {needs}; no single {offer} has everything it needs"
     largest = " and ".join(f"{shortage.largest_offer:.10g}" for shortage in lacking)
@@ -117,16 +123,16 @@ def _describe_shortages(shortages: Sequence[Shortage], *, is_constrained: bool) 
 
 
 def _describe_missing_ports(app: RunSpec) -> str:
-    fixed = ", ".join(str(port) for demand in demands(app) for port in demand.ports if port)
+    fixed = ", ".join(str(port) for demand in list_demands(app) for port in demand.ports if port)
     return f"no agent offers its host ports ({fixed})" if fixed else "no agent has enough free ports"
 
 
-def no_room(host: str, shortages: Sequence[Shortage] = (), ports: Sequence[int] = ()) -> Obstacle:
+def make_no_room_obstacle(host: str, shortages: Sequence[Shortage] = (), ports: Sequence[int] = ()) -> Obstacle:
     """Return the obstacle for a reservation on `host` that cannot grow by these amounts and ports.
 
     If neither is given, the agent has made no offer at all.
     """
-    reasons = [f"it needs another {_amount(short)}, with {short.largest_offer:.10g} free" for short in shortages]
+    reasons = [f"it needs another {_format_amount(short)}, with {short.largest_offer:.10g} free" for short in shortages]
     reasons += (f"port {port} is not on offer" if port else "no port is free" for port in dict.fromkeys(ports))
     message = f"no room on {host}, which has its volume: {'; '.join(reasons) or 'that agent is full, drained or down'}"
     fix = f"request less, or make room on {host}; see: mesosctl nodes"
@@ -135,32 +141,34 @@ def no_room(host: str, shortages: Sequence[Shortage] = (), ports: Sequence[int] 
     return Obstacle("no-room", message, shortages=tuple(shortages), fix=fix)
 
 
-def refused_operation(host: str, operation: Offer.Operation.Type) -> Obstacle:
+def make_refusal_obstacle(host: str, operation: Offer.Operation.Type) -> Obstacle:
     """Return the obstacle for an operation on a reservation that the master does not carry out."""
     fix = f"the masters' access control lists must allow {_RIGHTS[operation]} for Marathon's principal and role"
     return Obstacle("not-resized", f"the master does not carry out {operation.value} on {host}", fix=fix)
 
 
-def _amount(shortage: Shortage) -> str:
+def _format_amount(shortage: Shortage) -> str:
     unit = _UNITS[shortage.resource]
     return f"{shortage.needed:.10g} {unit.removesuffix('s') if shortage.needed == 1 else unit}"
 
 
-def _matches(app: RunSpec, agents: Sequence[TaskAgent], placed: PlacedAgents) -> Iterator[ConstraintMatch]:
+def _count_constraint_matches(
+    app: RunSpec, agents: Sequence[TaskAgent], placed: PlacedAgents
+) -> Iterator[ConstraintMatch]:
     """Yield each of the app's constraints with the number of these agents that meet it."""
     for constraint in app.constraints:
         field = constraint.fieldName
-        taken = taken_values(constraint, placed)  # counted once, not for each agent
-        met = sum(allows(constraint, field_value(agent, field), taken) for agent in agents)
+        taken = count_taken_values(constraint, placed)  # counted once, not for each agent
+        met = sum(allows(constraint, get_field_value(agent, field), taken) for agent in agents)
         yield ConstraintMatch(tuple(filter(None, (field, constraint.operator, constraint.value))), met)
 
 
-def _too_slow(app: RunSpec, declined: Sequence[DeclinedOffer]) -> str | None:
+def _describe_slow_constraint(app: RunSpec, declined: Sequence[DeclinedOffer]) -> str | None:
     """Return a message about the first constraint whose regular expression has timed out, or None."""
     agents = [declined_offer.offer.agent for declined_offer in declined]
     for constraint in app.constraints:
         field = constraint.fieldName
-        if slow := next((agent for agent in agents if is_undecided(constraint, field_value(agent, field))), None):
+        if slow := next((agent for agent in agents if is_undecided(constraint, get_field_value(agent, field))), None):
             return (
                 f"the constraint {field}:{constraint.operator}:{constraint.value} takes too long to match on "
                 f"{slow.host}, which rules that agent out; simplify the regular expression"
@@ -168,7 +176,7 @@ def _too_slow(app: RunSpec, declined: Sequence[DeclinedOffer]) -> str | None:
     return None
 
 
-def _unmet(matches: Sequence[ConstraintMatch], agents: int) -> str:
+def _describe_unmet_constraints(matches: Sequence[ConstraintMatch], agents: int) -> str:
     """Return a message about the constraints that together rule out all agents. `agents` is their number."""
     met_by_none = [match for match in matches if not match.agents]
     unmet = met_by_none or [match for match in matches if match.agents < agents]
@@ -179,11 +187,11 @@ def _unmet(matches: Sequence[ConstraintMatch], agents: int) -> str:
     return f"no agent meets all constraints: {counts}" if len(unmet) > 1 else f"the constraint {counts}"
 
 
-def _shortages(app: RunSpec, declined: Sequence[DeclinedOffer], roles: Collection[str]) -> Iterator[Shortage]:
+def _find_shortages(app: RunSpec, declined: Sequence[DeclinedOffer], roles: Collection[str]) -> Iterator[Shortage]:
     """Yield each resource of which some offer had too little, with the amount needed and the largest on offer."""
     for reason, name in _SCALARS.items():
         if any(reason in refusal.reasons for refusal in declined):
-            needed = sum(getattr(demand, name) for demand in demands(app))
+            needed = sum(getattr(demand, name) for demand in list_demands(app))
             if reason is Reason.DISK:
                 needed += sum(volume.size for _, volume in persistent_volumes(app))
             largest_offer = max(refusal.offer.pool.total(name, roles) for refusal in declined)

@@ -21,7 +21,7 @@ from mesosctl.runtime.marathon.core.offer_resources import (
     ReservedResources,
     ResourcePool,
     find_volumes,
-    reserved_resources,
+    group_reserved_resources,
     size_of,
 )
 from mesosctl.runtime.marathon.core.placement import Placement
@@ -108,8 +108,8 @@ class RemainingOffer(NamedTuple):
     reserved: ReservedResources
 
     @classmethod
-    def of(cls, offer: Offer, framework_id: str = "") -> RemainingOffer:
-        return cls(offer, agent_of(offer), ResourcePool(offer.resources), reserved_resources(offer, framework_id))
+    def from_offer(cls, offer: Offer, framework_id: str = "") -> RemainingOffer:
+        return cls(offer, agent_of(offer), ResourcePool(offer.resources), group_reserved_resources(offer, framework_id))
 
 
 class Matcher:
@@ -143,9 +143,11 @@ class Matcher:
         reasons = set()
         pool = remaining.pool.copy()
         roles = self.roles(app)
-        if not pool.any(roles):
+        if not pool.has_any_for(roles):
             reasons.add(Reason.ROLE)
-        if not self._in_region(app, remaining.agent) or not fits(app.constraints, remaining.agent, placed):
+        if not self._is_region_allowed(app, remaining.agent) or not meets_constraints(
+            app.constraints, remaining.agent, placed
+        ):
             reasons.add(Reason.CONSTRAINT)
         if self.maintenance_left(remaining.offer, now):
             reasons.add(Reason.MAINTENANCE)
@@ -154,13 +156,13 @@ class Matcher:
         if self._wastes_gpus(app, pool):
             reasons.add(Reason.SCARCE)
 
-        volumes = [pool.disk(volume, roles) for _, volume in persistent_volumes(app)]
+        volumes = [pool.take_disk(volume, roles) for _, volume in persistent_volumes(app)]
         if None in volumes:
             reasons.add(Reason.DISK)
         allocations = self._allocate(app, pool, roles, reasons)
 
         if reasons:
-            return _ordered(reasons)
+            return _sort_reasons(reasons)
         return Match(remaining.agent, allocations, tuple(filter(None, volumes)), pool)
 
     def roles(self, app: RunSpec) -> Collection[str]:
@@ -175,7 +177,7 @@ class Matcher:
         volumes = find_volumes(resources, reservation)
 
         reasons = set()
-        if volumes is None or not resources or not _are_as_defined(app, reservation, volumes):
+        if volumes is None or not resources or not _are_volumes_as_defined(app, reservation, volumes):
             reasons.add(Reason.RESERVATION)
         if self.maintenance_left(remaining.offer, now):
             reasons.add(Reason.MAINTENANCE)
@@ -184,7 +186,7 @@ class Matcher:
 
         allocations = self._allocate(app, ResourcePool(resources, reserved=True), (self._options.role,), reasons)
         if reasons or volumes is None:
-            return _ordered(reasons)
+            return _sort_reasons(reasons)
         return Match(remaining.agent, allocations, tuple(volumes), remaining.pool)
 
     def _allocate(
@@ -195,8 +197,8 @@ class Matcher:
         For every resource that is lacking, a reason is added to `reasons`.
         """
         # Take the host ports of all demands together. The loop below then hands each demand its share.
-        app_demands = demands(app)
-        taken_ports = pool.ports(
+        app_demands = list_demands(app)
+        taken_ports = pool.take_ports(
             [port for need in app_demands for port in need.ports if port is not None], roles, self._random
         )
         if taken_ports is None:
@@ -213,13 +215,13 @@ class Matcher:
                 ("disk", demand.disk, Reason.DISK),
                 ("gpus", demand.gpus, Reason.GPUS),
             ):
-                portions = pool.scalar(name, amount, roles)
+                portions = pool.take_scalar(name, amount, roles)
                 if portions is None:
                     reasons.add(reason)
                 taken += portions or ()
 
             host_ports = tuple(None if port is None else next(port_numbers, None) for port in demand.ports)
-            demand_ports = port_pool.ports([port for port in host_ports if port is not None], roles, self._random)
+            demand_ports = port_pool.take_ports([port for port in host_ports if port is not None], roles, self._random)
             allocations.append(MatchedResources((*taken, *(demand_ports[1] if demand_ports else ())), host_ports))
         return tuple(allocations)
 
@@ -234,7 +236,7 @@ class Matcher:
         end = inf if duration is None else start + duration.nanoseconds / 1e9
         return max(0.0, end - now) if start - self._options.draining_seconds <= now else 0.0
 
-    def _in_region(self, app: RunSpec, agent: TaskAgent) -> bool:
+    def _is_region_allowed(self, app: RunSpec, agent: TaskAgent) -> bool:
         """Return whether the agent is in the master's region, or the app has a constraint on `@region`."""
         if self.region is None or agent.region in (None, self.region):
             return True
@@ -255,13 +257,13 @@ def _lacks_docker(spec: RunSpec, offer: Offer) -> bool:
     return bool(spec.container and spec.container.docker)
 
 
-def _are_as_defined(spec: RunSpec, reservation: Reservation, volumes: Sequence[Resource]) -> bool:
+def _are_volumes_as_defined(spec: RunSpec, reservation: Reservation, volumes: Sequence[Resource]) -> bool:
     """Return whether every volume in the definition exists and is at least as large as defined."""
     sizes = {record.path: size_of(volume) for record, volume in zip(reservation.volumes, volumes, strict=True)}
     return all(sizes.get(name, 0) >= volume.size for name, volume in persistent_volumes(spec))
 
 
-def demands(spec: RunSpec) -> tuple[Demand, ...]:
+def list_demands(spec: RunSpec) -> tuple[Demand, ...]:
     """Return the demands of an instance: one for an app; for a pod, its executor's and one per container."""
     if not isinstance(spec, Pod):
         return (Demand(spec.cpus, spec.mem, spec.disk, spec.gpus, spec.host_ports),)
@@ -272,18 +274,18 @@ def demands(spec: RunSpec) -> tuple[Demand, ...]:
             container.resources.mem,
             container.resources.disk,
             container.resources.gpus,
-            _pod_ports(container),
+            _list_host_ports(container),
         )
         for container in spec.containers
     )
     return (Demand(executor.cpus, executor.mem, executor.disk), *containers)
 
 
-def _pod_ports(container: PodContainer) -> tuple[int | None, ...]:
+def _list_host_ports(container: PodContainer) -> tuple[int | None, ...]:
     return tuple(endpoint.hostPort for endpoint in container.endpoints)
 
 
-def _ordered(reasons: Collection[Reason]) -> tuple[Reason, ...]:
+def _sort_reasons(reasons: Collection[Reason]) -> tuple[Reason, ...]:
     return tuple(reason for reason in Reason if reason in reasons)
 
 
@@ -299,11 +301,11 @@ def agent_of(offer: Offer) -> TaskAgent:
         region=domain.region.name if domain else None,
         zone=domain.zone.name if domain else None,
         attributes=tuple(attribute for attribute in offer.attributes if attribute != docker_down.ATTRIBUTE),
-        address=_address(offer),
+        address=_get_agent_address(offer),
     )
 
 
-def _address(offer: Offer) -> str | None:
+def _get_agent_address(offer: Offer) -> str | None:
     """Return the IP address with which the agent has registered, or None if it has no usable one.
 
     A host without a proper name reports a loopback address.
@@ -312,10 +314,10 @@ def _address(offer: Offer) -> str | None:
     return None if not ip or ip.startswith("127.") or ip in ("::1", "::", "0.0.0.0") else ip
 
 
-def fits(constraints: Iterable[Constraint], agent: TaskAgent, placed: PlacedAgents) -> bool:
+def meets_constraints(constraints: Iterable[Constraint], agent: TaskAgent, placed: PlacedAgents) -> bool:
     """Return whether the constraints allow one more instance on this agent."""
     return all(
-        allows(constraint, field_value(agent, constraint.fieldName), taken_values(constraint, placed))
+        allows(constraint, get_field_value(agent, constraint.fieldName), count_taken_values(constraint, placed))
         for constraint in constraints
     )
 
@@ -323,13 +325,13 @@ def fits(constraints: Iterable[Constraint], agent: TaskAgent, placed: PlacedAgen
 def joins_occupied_group(constraints: Iterable[Constraint], agent: TaskAgent, placed: PlacedAgents) -> bool:
     """Return whether a `GROUP_BY` constraint already has an instance in this agent's group."""
     return any(
-        taken_values(constraint, placed)[field_value(agent, constraint.fieldName)]
+        count_taken_values(constraint, placed)[get_field_value(agent, constraint.fieldName)]
         for constraint in constraints
         if constraint.operator == "GROUP_BY"
     )
 
 
-def taken_values(constraint: Constraint, placed: PlacedAgents) -> Counter[str | None]:
+def count_taken_values(constraint: Constraint, placed: PlacedAgents) -> Counter[str | None]:
     """Return how many instances have each value of the constraint's field.
 
     The result is empty for an operator that does not depend on other instances.
@@ -338,11 +340,11 @@ def taken_values(constraint: Constraint, placed: PlacedAgents) -> Counter[str | 
     if constraint.operator in _COMPARING:
         counted = placed.counted_by(constraint.operator) if isinstance(placed, Placement) else Counter(placed)
         for agent, instances in counted.items():
-            taken[field_value(agent, constraint.fieldName)] += instances
+            taken[get_field_value(agent, constraint.fieldName)] += instances
     return taken
 
 
-def field_value(agent: TaskAgent, field: str) -> str | None:
+def get_field_value(agent: TaskAgent, field: str) -> str | None:
     """Return the value of a constraint's field on an agent, or None if the agent has no such attribute."""
     match field:
         case "hostname" | "@hostname":
@@ -351,10 +353,10 @@ def field_value(agent: TaskAgent, field: str) -> str | None:
             return agent.region
         case "@zone":
             return agent.zone
-    return next((_text(attribute) for attribute in agent.attributes if attribute.name == field), None)
+    return next((_format_attribute(attribute) for attribute in agent.attributes if attribute.name == field), None)
 
 
-def _text(attribute: Attribute) -> str:
+def _format_attribute(attribute: Attribute) -> str:
     """Return an attribute's value in Mesos' text notation, such as `[1-5]` or `{a,b}`."""
     if attribute.text is not None:
         return attribute.text.value

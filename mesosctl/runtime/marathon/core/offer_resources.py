@@ -26,7 +26,7 @@ from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import Label, Labels
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume
-from mesosctl.runtime.resources.amounts import Ranges, thousandths
+from mesosctl.runtime.resources.amounts import Ranges, to_thousandths
 from mesosctl.runtime.resources.roles import UNRESERVED
 from mesosctl.shared.marathon_model import (
     Group,
@@ -69,10 +69,12 @@ class ResourcePool:
         With `reserved`, it is the other way round: the pool represents one dynamic reservation, without its volumes.
         """
         self._parts = [
-            _Part(resource, amount, _kind(resource), _reserved_to(resource))
+            _Part(resource, amount, _get_qualified_name(resource), _get_reserved_role(resource))
             for resource in resources
-            if resource.revocable is None and _dynamically_reserved(resource) is reserved and not _is_volume(resource)
-            if (amount := _amount(resource))
+            if resource.revocable is None
+            and _is_dynamically_reserved(resource) is reserved
+            and not _is_volume(resource)
+            if (amount := _get_amount(resource))
         ]
         self.reserved = reserved
         # Statically reserved resources are used first.
@@ -88,11 +90,11 @@ class ResourcePool:
         return tuple(
             _replace(part.resource, scalar=Value.Scalar(part.left / 1000))
             if isinstance(part.left, int)
-            else _replace(part.resource, ranges=_ranges(part.left))
+            else _replace(part.resource, ranges=_to_ranges_message(part.left))
             for part in self._parts
         )
 
-    def any(self, roles: Collection[str]) -> bool:
+    def has_any_for(self, roles: Collection[str]) -> bool:
         """Return whether the pool has anything that these roles may use."""
         return any(part.role in roles for part in self._parts)
 
@@ -101,19 +103,22 @@ class ResourcePool:
 
     def total(self, name: str, roles: Collection[str]) -> float:
         """Return how much of a scalar resource these roles may use."""
-        return sum(left for index in self._of(name, roles) if isinstance(left := self._parts[index].left, int)) / 1000
+        return (
+            sum(left for index in self._find_parts(name, roles) if isinstance(left := self._parts[index].left, int))
+            / 1000
+        )
 
-    def scalar(self, name: str, amount: float, roles: Collection[str]) -> tuple[Resource, ...] | None:
+    def take_scalar(self, name: str, amount: float, roles: Collection[str]) -> tuple[Resource, ...] | None:
         """Take an amount of a scalar resource, reserved parts first, and return the portions taken.
 
         If there is not enough, take nothing and return None.
         """
-        missing = thousandths(amount)
+        missing = to_thousandths(amount)
         if not missing:
             return ()
 
         parts, taken = list(self._parts), []
-        for index in self._of(name, roles):
+        for index in self._find_parts(name, roles):
             part = parts[index]
             assert isinstance(part.left, int)
             portion = min(part.left, missing)
@@ -125,14 +130,14 @@ class ResourcePool:
                 return tuple(taken)
         return None
 
-    def disk(self, volume: PersistentVolume, roles: Collection[str], root: str = "") -> Resource | None:
+    def take_disk(self, volume: PersistentVolume, roles: Collection[str], root: str = "") -> Resource | None:
         """Take the disk space for a persistent volume from a single resource, and return it.
 
         A mount disk is taken whole. With `root`, only the disk in that directory is considered. If no disk is suitable,
         take nothing and return None.
         """
         min_size = volume.size * 1000
-        for index in self._disks(volume, roles, root):
+        for index in self._find_disk_parts(volume, roles, root):
             part = self._parts[index]
             assert isinstance(part.left, int)
             size = part.left if volume.type == "mount" else min_size
@@ -147,17 +152,17 @@ class ResourcePool:
 
     def largest_disk(self, volume: PersistentVolume, roles: Collection[str], root: str) -> float:
         """Return the size of the largest disk that `take_disk` would consider for this volume."""
-        sizes = (self._parts[index].left for index in self._disks(volume, roles, root))
+        sizes = (self._parts[index].left for index in self._find_disk_parts(volume, roles, root))
         return max((size for size in sizes if isinstance(size, int)), default=0) / 1000
 
-    def _disks(self, volume: PersistentVolume, roles: Collection[str], root: str) -> Iterator[int]:
+    def _find_disk_parts(self, volume: PersistentVolume, roles: Collection[str], root: str) -> Iterator[int]:
         """Yield the indexes of the disks that have the volume's type and meet its constraints and `root`."""
-        for index in self._of("disk" if volume.type == "root" else f"disk:{volume.type}", roles):
+        for index in self._find_parts("disk" if volume.type == "root" else f"disk:{volume.type}", roles):
             path = disk_root(self._parts[index].resource)
             if root in ("", path) and all(allows(constraint, path, ()) for constraint in volume.constraints):
                 yield index
 
-    def ports(
+    def take_ports(
         self, requested: Iterable[int], roles: Collection[str], random: Random
     ) -> tuple[list[int], list[Resource]] | None:
         """Take the requested ports, where 0 stands for any free port, which is chosen at random.
@@ -171,7 +176,9 @@ class ResourcePool:
             return None
 
         free = {
-            index: left for index in self._of("ports", roles) if isinstance(left := self._parts[index].left, Ranges)
+            index: left
+            for index in self._find_parts("ports", roles)
+            if isinstance(left := self._parts[index].left, Ranges)
         }
         if len(requested) > sum(map(len, free.values())):
             return None
@@ -181,12 +188,12 @@ class ResourcePool:
         parts, taken = list(self._parts), []
         for index, available in free.items():
             left, missing = available - missing, missing - available
-            random_ports = _random_ports(left, len(requested) - len(fixed) - len(chosen), random)
+            random_ports = _pick_random_ports(left, len(requested) - len(fixed) - len(chosen), random)
             chosen += random_ports
             left -= _as_ranges(random_ports)
             parts[index] = parts[index]._replace(left=left)
             if used := available - left:
-                taken.append(_replace(parts[index].resource, ranges=_ranges(used)))
+                taken.append(_replace(parts[index].resource, ranges=_to_ranges_message(used)))
         if missing:
             return None
 
@@ -194,12 +201,12 @@ class ResourcePool:
         unassigned = iter(chosen)
         return [port or next(unassigned) for port in requested], taken
 
-    def _of(self, name: str, roles: Collection[str]) -> list[int]:
+    def _find_parts(self, name: str, roles: Collection[str]) -> list[int]:
         """Return the indexes of the parts with this name that these roles may use."""
         return [i for i, part in enumerate(self._parts) if part.name == name and part.role in roles]
 
 
-def _kind(resource: Resource) -> str:
+def _get_qualified_name(resource: Resource) -> str:
     """Return the resource's name, to which a separate disk adds its type: `disk:path` or `disk:mount`."""
     source = resource.disk.source if resource.disk else None
     return f"{resource.name}:{source.type.value.lower()}" if source else resource.name
@@ -216,36 +223,36 @@ def size_of(disk: Resource) -> int:
     return int(disk.scalar.value) if disk.scalar else 0
 
 
-def _reserved_to(resource: Resource) -> str:
+def _get_reserved_role(resource: Resource) -> str:
     if resource.reservations:
         return resource.reservations[-1].role or UNRESERVED
     return resource.role or UNRESERVED
 
 
-def _dynamically_reserved(resource: Resource) -> bool:
+def _is_dynamically_reserved(resource: Resource) -> bool:
     if resource.reservations:
         return resource.reservations[-1].type is Resource.ReservationInfo.Type.DYNAMIC
     return resource.reservation is not None
 
 
-def _amount(resource: Resource) -> int | Ranges | None:
+def _get_amount(resource: Resource) -> int | Ranges | None:
     """Return a resource's amount: thousandths for a scalar, `Ranges` for ranges, and None for a set."""
     if resource.scalar is not None:
-        return thousandths(resource.scalar.value)
+        return to_thousandths(resource.scalar.value)
     if resource.ranges is not None:
-        return Ranges.of((part.begin, part.end) for part in resource.ranges.range)
+        return Ranges.from_bounds((part.begin, part.end) for part in resource.ranges.range)
     return None
 
 
-def _ranges(ranges: Ranges) -> Value.Ranges:
+def _to_ranges_message(ranges: Ranges) -> Value.Ranges:
     return Value.Ranges(tuple(Value.Range(begin, end) for begin, end in ranges.bounds))
 
 
 def _as_ranges(ports: Iterable[int]) -> Ranges:
-    return Ranges.of((port, port) for port in ports)
+    return Ranges.from_bounds((port, port) for port in ports)
 
 
-def _random_ports(free: Ranges, count: int, random: Random) -> list[int]:
+def _pick_random_ports(free: Ranges, count: int, random: Random) -> list[int]:
     """Return up to `count` of the free ports, at random, so that one that was just freed is seldom reused."""
     ends = list(accumulate(end - begin + 1 for begin, end in free.bounds))
     ports = []
@@ -258,7 +265,7 @@ def _random_ports(free: Ranges, count: int, random: Random) -> list[int]:
 # Reservations and persistent volumes.
 
 
-def reservation_violations(old: Group, new: Group, options: Options) -> Iterator[Violation]:
+def find_reservation_violations(old: Group, new: Group, options: Options) -> Iterator[Violation]:
     """Yield a violation for each new or changed app with volumes, if this Marathon cannot run such apps.
 
     Reserving resources requires a role, and destroying volumes requires a principal.
@@ -271,11 +278,11 @@ def reservation_violations(old: Group, new: Group, options: Options) -> Iterator
             yield reservation_violation(spec)
 
 
-def reserved_resources(offer: Offer, framework_id: str) -> dict[str, tuple[Resource, ...]]:
+def group_reserved_resources(offer: Offer, framework_id: str) -> dict[str, tuple[Resource, ...]]:
     """Return the resources of an offer that this framework has reserved, by the id of their reservation."""
     by_reservation: dict[str, tuple[Resource, ...]] = {}
     for resource in offer.resources:
-        labels = _labels(resource)
+        labels = _get_reservation_labels(resource)
         if _TASK in labels and labels.get(_FRAMEWORK) == framework_id:
             by_reservation[labels[_TASK]] = (*by_reservation.get(labels[_TASK], ()), resource)
     return by_reservation
@@ -303,7 +310,7 @@ def reserve(resources: Iterable[Resource], id: str, framework_id: str, role: str
     return [_replace(resource, role=role, reservation=info) for resource in resources]
 
 
-def volume_on(disk: Resource, record: VolumeRecord, principal: str) -> Resource:
+def make_volume(disk: Resource, record: VolumeRecord, principal: str) -> Resource:
     """Return the resource that describes a persistent volume on this reserved disk."""
     info = Resource.DiskInfo(
         persistence=Resource.DiskInfo.Persistence(record.id, principal),
@@ -315,7 +322,7 @@ def volume_on(disk: Resource, record: VolumeRecord, principal: str) -> Resource:
 
 def volumes_by_id(resources: Iterable[Resource]) -> dict[str, Resource]:
     """Return the persistent volumes among these resources, by their id."""
-    return {id: resource for resource in resources if (id := _persistence(resource))}
+    return {id: resource for resource in resources if (id := _get_volume_id(resource))}
 
 
 def find_volumes(resources: Iterable[Resource], reservation: Reservation) -> list[Resource] | None:
@@ -326,7 +333,7 @@ def find_volumes(resources: Iterable[Resource], reservation: Reservation) -> lis
     return [by_id[record.id] for record in reservation.volumes]
 
 
-def reserve_operations(plain: Sequence[Resource], volumes: Sequence[Resource]) -> list[Offer.Operation]:
+def make_reserve_operations(plain: Sequence[Resource], volumes: Sequence[Resource]) -> list[Offer.Operation]:
     """Return the operations that reserve the resources and the volumes' disks, and create the volumes.
 
     Both arguments must be in their reserved form.
@@ -339,7 +346,7 @@ def reserve_operations(plain: Sequence[Resource], volumes: Sequence[Resource]) -
     return operations if volumes else operations[:1]
 
 
-def release_operations(resources: Iterable[Resource]) -> Iterator[Offer.Operation]:
+def make_release_operations(resources: Iterable[Resource]) -> Iterator[Offer.Operation]:
     """Yield the operations that destroy the volumes among these resources and unreserve all of them."""
     everything = tuple(resources)
     if volumes := tuple(resource for resource in everything if _is_volume(resource)):
@@ -360,11 +367,11 @@ def _without_volume(resource: Resource) -> Resource:
     return _replace(resource, disk=Resource.DiskInfo(source=source) if source else None)
 
 
-def _persistence(resource: Resource) -> str | None:
+def _get_volume_id(resource: Resource) -> str | None:
     return resource.disk.persistence.id if resource.disk and resource.disk.persistence else None
 
 
-def _labels(resource: Resource) -> dict[str, str]:
+def _get_reservation_labels(resource: Resource) -> dict[str, str]:
     info = resource.reservations[-1] if resource.reservations else resource.reservation
     labels = info.labels.labels if info and info.labels else ()
     return {label.key: label.value or "" for label in labels}

@@ -37,7 +37,7 @@ class Placement:
         """
         counters = (self.present, self.remaining) if _remains(instance, configuration) else (self.present,)
         for counter in counters:
-            for agent in _occupied_agents(instance):
+            for agent in _list_occupied_agents(instance):
                 counter[agent] += change
                 if counter[agent] <= 0:
                     del counter[agent]
@@ -65,7 +65,7 @@ def _remains(instance: Instance, configuration: str) -> bool:
     return instance.app.resident or config_version(instance.app) == configuration
 
 
-def _occupied_agents(instance: Instance) -> list[TaskAgent]:
+def _list_occupied_agents(instance: Instance) -> list[TaskAgent]:
     """Return the agents on which the instance counts for constraints.
 
     An instance that is moving counts on both its agents. An unreachable one that was replaced counts on none.

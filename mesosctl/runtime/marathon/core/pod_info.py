@@ -18,15 +18,15 @@ from mesosctl.runtime.marathon.core.secrets import NO_SECRETS, SecretValues
 from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.runtime.marathon.core.task_info import (
     DEFAULT_BRIDGE,
-    check_labels,
-    command_info,
-    environment_of,
-    hostname,
-    label_variables,
-    labels_of,
-    limits_of,
-    secret_volume,
-    uris,
+    make_check_labels,
+    make_command_info,
+    make_environment,
+    make_label_variables,
+    make_labels,
+    make_limits,
+    make_secret_volume,
+    make_uris,
+    to_dotted_name,
 )
 from mesosctl.runtime.protocol import tasks
 from mesosctl.runtime.protocol.basics import AgentID, DurationInfo, ExecutorID, FrameworkID, TaskID
@@ -59,13 +59,13 @@ def executor_id(instance: Instance) -> str:
     return f"{instance.id}.{instance.incarnation}"
 
 
-def executor_info(pod: Pod, instance: Instance, match: Match, framework_id: str) -> ExecutorInfo:
+def make_executor_info(pod: Pod, instance: Instance, match: Match, framework_id: str) -> ExecutorInfo:
     """Return the pod's executor, which holds its networks and its persistent volumes."""
     networks = tuple(
         NetworkInfo(
             name=network.name or (DEFAULT_BRIDGE if network.mode == "container/bridge" else None),
-            labels=labels_of(network.labels),
-            port_mappings=tuple(_mappings(pod, match, network.name)),
+            labels=make_labels(network.labels),
+            port_mappings=tuple(_make_port_mappings(pod, match, network.name)),
         )
         for network in pod.networks
         if network.mode != "host"
@@ -76,28 +76,28 @@ def executor_info(pod: Pod, instance: Instance, match: Match, framework_id: str)
         framework_id=FrameworkID(framework_id),
         resources=(*match.allocations[0].resources, *match.volumes),
         container=ContainerInfo(type=ContainerInfo.Type.MESOS, network_infos=networks) if networks else None,
-        labels=labels_of(pod.labels),
+        labels=make_labels(pod.labels),
     )
 
 
-def task_group(
+def make_task_group(
     pod: Pod, instance: Instance, match: Match, task_user: str | None = None, secrets: SecretValues = NO_SECRETS
 ) -> Iterator[TaskInfo]:
     """Yield one task for each of the pod's containers, in their order.
 
     `task_user` is the user for containers if neither they nor the pod specify one.
     """
-    pod_ports = _host_ports(pod, match)
+    pod_ports = _pair_host_ports(pod, match)
     endpoint_variables = {
-        name: value for endpoint in pod_ports for name, value in _endpoint_variables(*endpoint).items()
+        name: value for endpoint in pod_ports for name, value in _make_endpoint_variables(*endpoint).items()
     }
 
     for container, allocation in zip(pod.containers, match.allocations[1:], strict=True):
-        task_id = instance.task_of(container.name)
+        task_id = instance.make_container_task_id(container.name)
         container_ports = tuple(zip(container.endpoints, allocation.ports, strict=True))
         variables = {
             **endpoint_variables,
-            **_variables(pod, container),
+            **_make_container_variables(pod, container),
             "HOST": match.agent.host,
             "MESOS_TASK_ID": task_id,
         }
@@ -106,25 +106,27 @@ def task_group(
             task_id=TaskID(task_id),
             agent_id=AgentID(match.agent.id),
             resources=allocation.resources,
-            command=_command(container, environment_of(variables, secrets), container.user or pod.user or task_user),
-            container=_container(pod, container, secrets),
-            health_check=_health_check(container.healthCheck, container_ports) if container.healthCheck else None,
-            kill_policy=_kill_policy(container),
-            labels=labels_of({**pod.labels, **container.labels, **_check_labels(container.healthCheck)}),
-            discovery=_discovery(pod, container_ports),
-            limits=limits_of(container.resourceLimits),
+            command=_make_command(
+                container, make_environment(variables, secrets), container.user or pod.user or task_user
+            ),
+            container=_make_container_info(pod, container, secrets),
+            health_check=_make_health_check(container.healthCheck, container_ports) if container.healthCheck else None,
+            kill_policy=_make_kill_policy(container),
+            labels=make_labels({**pod.labels, **container.labels, **_make_check_labels(container.healthCheck)}),
+            discovery=_make_discovery_info(pod, container_ports),
+            limits=make_limits(container.resourceLimits),
         )
 
 
-def _host_ports(pod: Pod, match: Match) -> _HostPorts:
+def _pair_host_ports(pod: Pod, match: Match) -> _HostPorts:
     """Return each endpoint of the pod with the host port that the match has assigned to it."""
     ports = (port for allocation in match.allocations[1:] for port in allocation.ports)
     return tuple(zip(pod.endpoints, ports, strict=True))
 
 
-def _mappings(pod: Pod, match: Match, network: str | None) -> Iterator[NetworkInfo.PortMapping]:
+def _make_port_mappings(pod: Pod, match: Match, network: str | None) -> Iterator[NetworkInfo.PortMapping]:
     """Yield the port mappings of the endpoints that have a host port and belong to this network."""
-    for endpoint, host_port in _host_ports(pod, match):
+    for endpoint, host_port in _pair_host_ports(pod, match):
         if host_port is not None and (not endpoint.networkNames or network in endpoint.networkNames):
             for protocol in endpoint.protocol:
                 yield NetworkInfo.PortMapping(
@@ -132,7 +134,7 @@ def _mappings(pod: Pod, match: Match, network: str | None) -> Iterator[NetworkIn
                 )
 
 
-def _variables(pod: Pod, container: PodContainer) -> dict[str, str | EnvSecret]:
+def _make_container_variables(pod: Pod, container: PodContainer) -> dict[str, str | EnvSecret]:
     """Return a container's environment: Marathon's own variables, overridden by the pod's and the container's."""
     resources = container.resources
     return {
@@ -143,34 +145,34 @@ def _variables(pod: Pod, container: PodContainer) -> dict[str, str | EnvSecret]:
         "MARATHON_CONTAINER_RESOURCE_MEM": str(float(resources.mem)),
         "MARATHON_CONTAINER_RESOURCE_DISK": str(float(resources.disk)),
         "MARATHON_CONTAINER_RESOURCE_GPUS": str(resources.gpus),
-        **label_variables({**pod.labels, **container.labels}),
+        **make_label_variables({**pod.labels, **container.labels}),
         **pod.environment,
         **container.environment,
     }
 
 
-def _endpoint_variables(endpoint: PodEndpoint, host_port: int | None) -> dict[str, str]:
+def _make_endpoint_variables(endpoint: PodEndpoint, host_port: int | None) -> dict[str, str]:
     """Return the variables that give an endpoint's ports. All containers of the pod get them."""
     name = re.sub(r"[^A-Z0-9_]", "_", endpoint.name.upper())
     ports = {"EP_HOST": host_port, "EP_CONTAINER": endpoint.containerPort or host_port, "ENDPOINT": host_port}
     return {f"{prefix}_{name}": str(port) for prefix, port in ports.items() if port is not None}
 
 
-def _command(container: PodContainer, variables: Environment, user: str | None) -> CommandInfo:
+def _make_command(container: PodContainer, variables: Environment, user: str | None) -> CommandInfo:
     """Return a container's command, with its artifacts, environment and user."""
-    command = command_info(container.exec.command) if container.exec else CommandInfo(shell=False)
+    command = make_command_info(container.exec.command) if container.exec else CommandInfo(shell=False)
     if container.image is not None and container.exec is not None and not container.exec.overrideEntrypoint:
         # The command does not replace the image's entrypoint, but supplies its arguments.
         command = _replace(command, value=command.value if command.shell else None)
     return _replace(
         command,
-        uris=uris(container.artifacts),
+        uris=make_uris(container.artifacts),
         environment=variables,
         user=user,
     )
 
 
-def _container(pod: Pod, container: PodContainer, secrets: SecretValues) -> ContainerInfo:
+def _make_container_info(pod: Pod, container: PodContainer, secrets: SecretValues) -> ContainerInfo:
     """Return the `ContainerInfo` of one of the pod's containers, with its volume mounts and its image."""
     pod_volumes = {volume.name: volume for volume in pod.volumes}
     volumes = []
@@ -178,7 +180,7 @@ def _container(pod: Pod, container: PodContainer, secrets: SecretValues) -> Cont
         volume = pod_volumes[mount.name]
         mode = Volume.Mode.RO if mount.readOnly else Volume.Mode.RW
         if volume.secret is not None and volume.secret in secrets:
-            volumes.append(secret_volume(mount.mountPath, secrets[volume.secret]))
+            volumes.append(make_secret_volume(mount.mountPath, secrets[volume.secret]))
             continue
         if volume.host is not None:
             volumes.append(Volume(mode=mode, container_path=mount.mountPath, host_path=volume.host))
@@ -194,7 +196,7 @@ def _container(pod: Pod, container: PodContainer, secrets: SecretValues) -> Cont
     if image is not None and image.kind == "DOCKER":
         mesos_image = Image(type=Image.Type.DOCKER, docker=Image.Docker(image.id), cached=not image.forcePull)
     elif image is not None:
-        appc = Image.Appc(name=image.id, labels=labels_of(image.labels))
+        appc = Image.Appc(name=image.id, labels=make_labels(image.labels))
         mesos_image = Image(type=Image.Type.APPC, appc=appc, cached=not image.forcePull)
 
     return ContainerInfo(
@@ -206,13 +208,13 @@ def _container(pod: Pod, container: PodContainer, secrets: SecretValues) -> Cont
     )
 
 
-def _check_labels(check: PodHealthCheck | None) -> dict[str, str]:
+def _make_check_labels(check: PodHealthCheck | None) -> dict[str, str]:
     if check is None:
         return {}
-    return check_labels(check.http.host if check.http else None)
+    return make_check_labels(check.http.host if check.http else None)
 
 
-def _health_check(check: PodHealthCheck, container_ports: _HostPorts) -> tasks.HealthCheck:
+def _make_health_check(check: PodHealthCheck, container_ports: _HostPorts) -> tasks.HealthCheck:
     """Return a container's health check, which its agent runs inside the container's network."""
     ports = {endpoint.name: endpoint.containerPort or host_port or 0 for endpoint, host_port in container_ports}
 
@@ -228,7 +230,7 @@ def _health_check(check: PodHealthCheck, container_ports: _HostPorts) -> tasks.H
         kind = tasks.HealthCheck.Type.TCP
         tcp = tasks.HealthCheck.TCPCheckInfo(port=ports[check.tcp.endpoint])
     elif check.exec:
-        command = command_info(check.exec.command)
+        command = make_command_info(check.exec.command)
 
     return tasks.HealthCheck(
         type=kind,
@@ -243,13 +245,13 @@ def _health_check(check: PodHealthCheck, container_ports: _HostPorts) -> tasks.H
     )
 
 
-def _kill_policy(container: PodContainer) -> KillPolicy | None:
+def _make_kill_policy(container: PodContainer) -> KillPolicy | None:
     if container.lifecycle is None or container.lifecycle.killGracePeriodSeconds is None:
         return None
     return KillPolicy(DurationInfo(round(container.lifecycle.killGracePeriodSeconds * 10**9)))
 
 
-def _discovery(pod: Pod, container_ports: _HostPorts) -> DiscoveryInfo:
+def _make_discovery_info(pod: Pod, container_ports: _HostPorts) -> DiscoveryInfo:
     """Return a container's ports for service discovery: each endpoint's host port, or else its container port."""
     ports = []
     for endpoint, host_port in container_ports:
@@ -258,8 +260,8 @@ def _discovery(pod: Pod, container_ports: _HostPorts) -> DiscoveryInfo:
             scope = {"network-scope": "host" if host_port is not None else "container"}
         number = host_port if host_port is not None else endpoint.containerPort or 0
         for protocol in endpoint.protocol:
-            labels = labels_of({**endpoint.labels, **scope})
+            labels = make_labels({**endpoint.labels, **scope})
             ports.append(Port(number=number, name=endpoint.name, protocol=protocol, labels=labels))
 
     visibility = DiscoveryInfo.Visibility.FRAMEWORK
-    return DiscoveryInfo(visibility=visibility, name=hostname(pod.id), ports=Ports(tuple(ports)))
+    return DiscoveryInfo(visibility=visibility, name=to_dotted_name(pod.id), ports=Ports(tuple(ports)))

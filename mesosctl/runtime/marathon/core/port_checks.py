@@ -40,7 +40,7 @@ _FIX = (
 
 
 @dataclass(slots=True)
-class _Trial:
+class _PortTest:
     """The state of the probes of one port of one task. `asked_at` is the time of the last query about it."""
 
     asked_at: float
@@ -59,7 +59,7 @@ class PortChecks:
         self._effects = effects
         self._instances = instances
         self._has_names = has_names
-        self._trials: dict[str, dict[tuple[str, int], _Trial]] = {}
+        self._tests: dict[str, dict[tuple[str, int], _PortTest]] = {}
         """The tests by app id, and then by task id and index of the port."""
 
     def follow(self, app_id: str, spec: RunSpec | None) -> None:
@@ -67,21 +67,21 @@ class PortChecks:
 
         That way the first diagnosis of the app already has their state. `spec` is None if the app was removed.
         """
-        tests = self._trials.pop(app_id, {})
-        if live_tests := {key: test for key, test in tests.items() if self._instances.of_task(key[0])}:
-            self._trials[app_id] = live_tests
+        tests = self._tests.pop(app_id, {})
+        if live_tests := {key: test for key, test in tests.items() if self._instances.find_by_task(key[0])}:
+            self._tests[app_id] = live_tests
         if spec:
-            self.dead_vip(spec)
+            self.find_dead_vip(spec)
 
-    def of(self, spec: RunSpec) -> tuple[AppPort, ...]:
+    def list_ports(self, spec: RunSpec) -> tuple[AppPort, ...]:
         """Return the state of each of the app's ports, and start probing those that are not being probed."""
-        vips = self._vip_ports(spec)
+        vips = self._list_vip_ports(spec)
         indexes = range(min(len(ports_of(spec)), _MOST_PORTS))
-        return tuple(self._port(spec, index, has_vip=index in vips) for index in indexes)
+        return tuple(self._examine_port(spec, index, has_vip=index in vips) for index in indexes)
 
-    def dead_vip(self, spec: RunSpec) -> Symptom | None:
+    def find_dead_vip(self, spec: RunSpec) -> Symptom | None:
         """Return the symptom of the first port with a VIP that is still closed after `LISTEN_SECONDS`, or None."""
-        symptoms = [self._port(spec, index, has_vip=True).symptom for index in self._vip_ports(spec)]
+        symptoms = [self._examine_port(spec, index, has_vip=True).symptom for index in self._list_vip_ports(spec)]
         return next((symptom for symptom in symptoms if symptom and symptom.seconds > symptom.start_seconds), None)
 
     def seconds_starting(self, instance: Instance) -> float:
@@ -89,48 +89,50 @@ class PortChecks:
 
         The expected ports are those with a health check or, failing that, those with a VIP, or else the mapped ones.
         """
-        expected = _checked_ports(instance.app) or self._vip_ports(instance.app) or _mapped_ports(instance.app)
+        expected = (
+            _list_checked_ports(instance.app) or self._list_vip_ports(instance.app) or _list_mapped_ports(instance.app)
+        )
         took = 0.0
         for index in expected[:_MOST_PORTS]:
-            state = self._state(instance, index)
+            state = self._query_state(instance, index)
             if state in (PortState.CLOSED, PortState.PENDING):
                 return math.inf
             if state is PortState.OPEN:
-                took = max(took, self._trials[instance.app_id][instance.task_id, index].closed_for)
+                took = max(took, self._tests[instance.app_id][instance.task_id, index].closed_for)
         return took
 
-    def probed(self, probe: Probe, result: ProbeResult) -> None:
+    def handle_probe_result(self, probe: Probe, result: ProbeResult) -> None:
         """Record the result of a probe, and schedule another one unless the port is open."""
-        test = self._trials.get(probe.app_id, {}).get((probe.task_id, probe.number))
-        instance = self._instances.of_task(probe.task_id)
+        test = self._tests.get(probe.app_id, {}).get((probe.task_id, probe.number))
+        instance = self._instances.find_by_task(probe.task_id)
         if test is None or instance is None:
             return
 
         # Docker's proxy for a mapped port accepts every connection, and hangs up if nothing listens behind it.
-        if result.refused or (result.hung_up and probe.number in _mapped_ports(instance.app)):
-            test.state, test.closed_for = PortState.CLOSED, self._age(instance)
+        if result.refused or (result.hung_up and probe.number in _list_mapped_ports(instance.app)):
+            test.state, test.closed_for = PortState.CLOSED, self._seconds_running(instance)
         else:
             test.state = PortState.OPEN if result.connected else PortState.UNKNOWN
 
         if test.state is not PortState.OPEN:
-            pause = min(max(_SHORTEST_PAUSE, self._age(instance) / 20), _LONGEST_PAUSE)
+            pause = min(max(_SHORTEST_PAUSE, self._seconds_running(instance) / 20), _LONGEST_PAUSE)
             self._clock.after(pause, lambda: self._try_again(probe, test))
 
-    def _try_again(self, probe: Probe, test: _Trial) -> None:
+    def _try_again(self, probe: Probe, test: _PortTest) -> None:
         """Probe a port again if its task still exists and the result is still of interest. Otherwise forget it."""
-        instance = self._instances.of_task(probe.task_id)
+        instance = self._instances.find_by_task(probe.task_id)
         is_asked_for = self._clock.monotonic() < test.asked_at + _INTEREST_SECONDS
-        if instance and (is_asked_for or probe.number in self._vip_ports(instance.app)):
+        if instance and (is_asked_for or probe.number in self._list_vip_ports(instance.app)):
             self._effects.probe(probe)
         else:
             # Drop the state, so that the next query does not get an outdated answer.
-            self._trials.get(probe.app_id, {}).pop((probe.task_id, probe.number), None)
+            self._tests.get(probe.app_id, {}).pop((probe.task_id, probe.number), None)
 
-    def _port(self, spec: RunSpec, index: int, *, has_vip: bool) -> AppPort:
+    def _examine_port(self, spec: RunSpec, index: int, *, has_vip: bool) -> AppPort:
         """Return the state of one of the app's ports, which is closed only if all examined instances refuse it."""
-        port, running = ports_of(spec)[index], self._running(spec)
+        port, running = ports_of(spec)[index], self._list_running(spec)
         # The generator is lazy, so an instance is probed only once those before it have refused.
-        states = (self._state(instance, index) for instance in running)
+        states = (self._query_state(instance, index) for instance in running)
         default_state = PortState.CLOSED if running else PortState.UNKNOWN
         state = next((state for state in states if state is not PortState.CLOSED), default_state)
         return AppPort(
@@ -139,33 +141,35 @@ class PortChecks:
             container_port=getattr(port, "containerPort", None) or 0,
             has_vip=has_vip,
             state=state,
-            symptom=self._symptom(max(running, key=self._age), index, has_vip) if state is PortState.CLOSED else None,
+            symptom=self._describe_closed_port(max(running, key=self._seconds_running), index, has_vip)
+            if state is PortState.CLOSED
+            else None,
         )
 
-    def _running(self, spec: RunSpec) -> list[Instance]:
+    def _list_running(self, spec: RunSpec) -> list[Instance]:
         """Return up to `_MOST_INSTANCES` running instances of the app's current configuration."""
         running = (
             instance
-            for instance in self._instances.of_app(spec.id)
+            for instance in self._instances.list_by_app(spec.id)
             if instance.condition is Condition.RUNNING
             and instance.goal is Goal.RUNNING
             and config_version(instance.app) == config_version(spec)
         )
         return list(islice(running, _MOST_INSTANCES))
 
-    def _state(self, instance: Instance, index: int) -> PortState:
+    def _query_state(self, instance: Instance, index: int) -> PortState:
         """Return what is known about one port of a task. The first query sends a probe and returns PENDING."""
         host_ports = [port for task in instance.tasks for port in task.ports]
         host_port = host_ports[index] if index < len(host_ports) else None
         if not host_port or not instance.agent or "tcp" not in ports_of(instance.app)[index].protocol:
             return PortState.UNKNOWN
 
-        tests, now = self._trials.setdefault(instance.app_id, {}), self._clock.monotonic()
+        tests, now = self._tests.setdefault(instance.app_id, {}), self._clock.monotonic()
         if test := tests.get((instance.task_id, index)):
             test.asked_at = now
             return test.state
 
-        tests[instance.task_id, index] = _Trial(now)
+        tests[instance.task_id, index] = _PortTest(now)
         probe = Probe(
             purpose=Purpose.PORT,
             task_id=instance.task_id,
@@ -179,7 +183,7 @@ class PortChecks:
         self._effects.probe(probe)
         return PortState.PENDING
 
-    def _symptom(self, instance: Instance, index: int, has_vip: bool) -> Symptom:
+    def _describe_closed_port(self, instance: Instance, index: int, has_vip: bool) -> Symptom:
         assert instance.agent
         container_port = getattr(ports_of(instance.app)[index], "containerPort", None)
         port = (
@@ -191,7 +195,7 @@ class PortChecks:
         return Symptom(
             kind=SymptomKind.NOT_SERVED,
             reason=f"{port}{', which has a VIP,' if has_vip else ''} refuses connections on {instance.agent.host}",
-            seconds=round(self._age(instance), 1),
+            seconds=round(self._seconds_running(instance), 1),
             start_seconds=LISTEN_SECONDS,
             task_id=instance.id if isinstance(instance.app, Pod) else instance.task_id,
             host=instance.agent.host,
@@ -199,17 +203,17 @@ class PortChecks:
             fix=_FIX,
         )
 
-    def _vip_ports(self, spec: RunSpec) -> list[int]:
+    def _list_vip_ports(self, spec: RunSpec) -> list[int]:
         """Return the indexes of the app's ports that have a VIP, or none if this cluster provides no VIPs."""
         if not self._has_names():
             return []
         return sorted({vip.port_index for vip in vip_labels(spec)[0] if vip.port_index < _MOST_PORTS})
 
-    def _age(self, instance: Instance) -> float:
+    def _seconds_running(self, instance: Instance) -> float:
         return max(0.0, self._clock.now() - instance.since)
 
 
-def _checked_ports(spec: RunSpec) -> list[int]:
+def _list_checked_ports(spec: RunSpec) -> list[int]:
     """Return the indexes of the ports that the app's health checks refer to."""
     if isinstance(spec, Pod):
         checks = (container.healthCheck for container in spec.containers if container.healthCheck)
@@ -218,6 +222,6 @@ def _checked_ports(spec: RunSpec) -> list[int]:
     return [check.portIndex or 0 for check in spec.healthChecks if check.protocol != "COMMAND" and check.port is None]
 
 
-def _mapped_ports(spec: RunSpec) -> list[int]:
+def _list_mapped_ports(spec: RunSpec) -> list[int]:
     """Return the indexes of the ports that have a container port."""
     return [index for index, port in enumerate(ports_of(spec)) if getattr(port, "containerPort", None) is not None]

@@ -121,7 +121,7 @@ def _find_expendable(
         # latest when it ends. Doing so at its start would cause an outage if no new instance can be launched.
         configuration = config_version(desired.app)
         old = [instance for instance in fallbacks if config_version(instance.app) != configuration]
-        min_serving, _ = capacity(desired)
+        min_serving, _ = compute_upgrade_limits(desired)
         outdated = select_expendable(old, 0 if is_done else min_serving - serving, view.may_serve)
 
     outdated_ids = {instance.id for instance in outdated}
@@ -147,7 +147,7 @@ def _reach_state(desired: DesiredState, instances: Sequence[Instance], view: Hea
     old = [instance for instance in staying if instance.id in outdated]
 
     if desired.replace and (old or leaving):
-        return _replace(desired, staying, old, leaving, view)
+        return _advance_upgrade(desired, staying, old, leaving, view)
     return _scale(desired, staying, leaving, view)
 
 
@@ -180,7 +180,7 @@ def _is_awaited(desired: DesiredState, instance: Instance) -> bool:
     return desired.replace and (instance.task is None or instance.task.staged_at >= desired.since)
 
 
-def _replace(
+def _advance_upgrade(
     desired: DesiredState, staying: list[Instance], old: list[Instance], leaving: list[Instance], view: HealthView
 ) -> ReconcileResult:
     """Return the next actions of a rolling upgrade. The result is never `done`.
@@ -190,7 +190,7 @@ def _replace(
     """
     old_ids = {i.id for i in old}
     new = [i for i in staying if i.id not in old_ids]
-    min_serving, max_existing = capacity(desired)
+    min_serving, max_existing = compute_upgrade_limits(desired)
     ready = sum(view.ready(i) for i in new)
 
     serving: list[Instance] = []
@@ -217,7 +217,7 @@ def _replace(
     return ReconcileResult(max(0, min(desired.count - len(new), max_existing - existing)), tuple(kill), False)
 
 
-def capacity(desired: DesiredState) -> tuple[int, int]:
+def compute_upgrade_limits(desired: DesiredState) -> tuple[int, int]:
     """Return the minimum number of serving instances during an upgrade, and the maximum of existing ones."""
     strategy = desired.app.upgradeStrategy
     # Without rounding, 100 * 0.07 is slightly more than 7, and would become 8.

@@ -42,7 +42,7 @@ class ReplacedTasks:
     def all(self) -> list[Instance]:
         return [record for records in self._of_app.values() for record in records.values()]
 
-    def of_app(self, app_id: str) -> list[Instance]:
+    def list_by_app(self, app_id: str) -> list[Instance]:
         return list(self._of_app.get(app_id, {}).values())
 
     def add(self, instance: Instance) -> None:

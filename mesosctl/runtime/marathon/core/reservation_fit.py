@@ -15,7 +15,7 @@ from random import Random
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.marathon.core.offer_matching import Demand, demands
+from mesosctl.runtime.marathon.core.offer_matching import Demand, list_demands
 from mesosctl.runtime.marathon.core.offer_resources import ResourcePool, disk_root, size_of, volumes_by_id
 from mesosctl.runtime.marathon.core.structs import Goal, Instance, VolumeRecord, VolumeState, safe_id
 from mesosctl.runtime.protocol.resources import Resource
@@ -46,7 +46,7 @@ class ReservationFit:
         role: str,
         random: Random,
     ) -> None:
-        self._own = (role,)
+        self._own_roles = (role,)
         self._random = random
         self.surplus = ResourcePool(idle, reserved=True)
         """The part of `idle` that the definition does not need."""
@@ -63,9 +63,9 @@ class ReservationFit:
         for name, volume in persistent_volumes(spec):
             self._find_disk(name, volume, existing.get(name))
 
-        needed, used = demands(spec), _in_use(instance)
+        needed, used = list_demands(spec), _list_demands_in_use(instance)
         for name in ("cpus", "mem", "disk", "gpus"):
-            self._find_scalar(name, _total(needed, name) - _total(used, name))
+            self._find_scalar(name, _sum_demands(needed, name) - _sum_demands(used, name))
 
         held_ports = {port for task in instance.tasks if not task.condition.terminal for port in task.host_ports}
         self._find_ports([port for demand in needed for port in demand.ports if port is not None], held_ports)
@@ -83,9 +83,9 @@ class ReservationFit:
         if volume.type == "root":
             if idle := self._find_scalar("disk", size):
                 self.disks[name] = idle[0]
-        elif disk := self.surplus.disk(replace(volume, size=size), self._own, root):
+        elif disk := self.surplus.take_disk(replace(volume, size=size), self._own_roles, root):
             self.disks[name] = disk
-        elif disk := self.free.disk(replace(volume, size=size), _FREE, root):
+        elif disk := self.free.take_disk(replace(volume, size=size), _FREE, root):
             self.to_reserve.append(disk)
         else:
             self.shortages.append(Shortage("disk", size, self.free.largest_disk(volume, _FREE, root)))
@@ -94,38 +94,38 @@ class ReservationFit:
         """Find an amount of a scalar resource, or record a shortage. Return the part that is already reserved."""
         if amount <= 0:
             return ()
-        reserved = min(amount, self.surplus.total(name, self._own))
+        reserved = min(amount, self.surplus.total(name, self._own_roles))
         missing = round(amount - reserved, 3)
-        if (taken := self.free.scalar(name, missing, _FREE)) is None:
+        if (taken := self.free.take_scalar(name, missing, _FREE)) is None:
             self.shortages.append(Shortage(name, missing, self.free.total(name, _FREE)))
         self.to_reserve += taken or ()
-        return self.surplus.scalar(name, reserved, self._own) or ()
+        return self.surplus.take_scalar(name, reserved, self._own_roles) or ()
 
     def _find_ports(self, needed: Sequence[int], held: set[int]) -> None:
         """Find the needed ports (0 is any) beyond those that the instance's tasks hold, or record them as missing."""
         fixed = set(needed) - {0}
         any_port_count = needed.count(0) - len(held - fixed)
         for port in (*sorted(fixed - held), *[0] * any_port_count):
-            if self.surplus.ports([port], self._own, self._random):
+            if self.surplus.take_ports([port], self._own_roles, self._random):
                 continue
-            if taken := self.free.ports([port], _FREE, self._random):
+            if taken := self.free.take_ports([port], _FREE, self._random):
                 self.to_reserve += taken[1]
             else:
                 self.missing_ports.append(port)
 
 
-def _in_use(instance: Instance) -> Sequence[Demand]:
+def _list_demands_in_use(instance: Instance) -> Sequence[Demand]:
     """Return the demands of the instance's tasks that have not ended, including that of a pod's executor."""
     if instance.task is None:
         return ()
     if not isinstance(instance.app, Pod):
-        return demands(instance.app)
-    executor, *containers = demands(instance.app)
+        return list_demands(instance.app)
+    executor, *containers = list_demands(instance.app)
     pairs = zip(containers, instance.tasks, strict=True)
     return (executor, *(demand for demand, task in pairs if not task.condition.terminal))
 
 
-def _total(parts: Iterable[Demand], name: str) -> float:
+def _sum_demands(parts: Iterable[Demand], name: str) -> float:
     return float(sum(round(getattr(part, name), 3) for part in parts))
 
 
@@ -155,7 +155,7 @@ def existing_sizes(instances: Iterable[Instance]) -> VolumeSizes:
     return sizes
 
 
-def added_volume(instance: Instance, name: str) -> VolumeRecord:
+def make_added_volume(instance: Instance, name: str) -> VolumeRecord:
     """Return the record of a volume that is added to the instance's existing reservation.
 
     Its id is deterministic, so every leader computes the same one and the volume is not created twice.
@@ -165,7 +165,9 @@ def added_volume(instance: Instance, name: str) -> VolumeRecord:
     return VolumeRecord(name, f"{safe_id(instance.app_id)}#{name}#{unique}", state=VolumeState.UNUSED)
 
 
-def offered_volumes(instance: Instance, spec: RunSpec, idle: Iterable[Resource]) -> tuple[VolumeRecord, ...] | None:
+def find_offered_volumes(
+    instance: Instance, spec: RunSpec, idle: Iterable[Resource]
+) -> tuple[VolumeRecord, ...] | None:
     """Return the records of a stopped instance's volumes, updated from the `idle` resources of an offer.
 
     Return None if the offer lacks a volume that may hold data. A volume that was never used is included only if it is
@@ -173,7 +175,7 @@ def offered_volumes(instance: Instance, spec: RunSpec, idle: Iterable[Resource])
     """
     offered, defined = volumes_by_id(idle), defined_sizes(spec)
     records = {volume.path: volume for volume in recorded_volumes(instance)}
-    records |= {name: added_volume(instance, name) for name in defined if name not in records}
+    records |= {name: make_added_volume(instance, name) for name in defined if name not in records}
 
     volumes = []
     for record in records.values():

@@ -43,13 +43,13 @@ class _Inspection(msgspec.Struct, frozen=True, rename="pascal"):
 
 def has_lasting_hostname(app: RunSpec) -> bool:
     """Return whether the app has volumes, and runs in Docker containers that each have their own host name."""
-    if not (app.resident and isinstance(app, App) and _image(app)):
+    if not (app.resident and isinstance(app, App) and _get_image(app)):
         return False
-    network = _parameter(app, "net", "network") or app.network
-    return network != "host" and not network.startswith("container:") and not _parameter(app, "uts")
+    network = _get_docker_parameter(app, "net", "network") or app.network
+    return network != "host" and not network.startswith("container:") and not _get_docker_parameter(app, "uts")
 
 
-def named(instance: Instance, app: RunSpec, siblings: Iterable[Instance]) -> Instance:
+def assign_hostname(instance: Instance, app: RunSpec, siblings: Iterable[Instance]) -> Instance:
     """Return the instance with the host name for its first launch, such as `db-shop-0` for `/shop/db`.
 
     The name differs from those of its `siblings`, unless the app sets a host name itself. `has_lasting_hostname` must
@@ -58,12 +58,12 @@ def named(instance: Instance, app: RunSpec, siblings: Iterable[Instance]) -> Ins
     stem = "-".join(reversed(app.id.strip("/").split("/"))).replace(".", "-")[:_LONGEST_STEM]
     taken = {sibling.hostname for sibling in siblings}
     free = next(name for number in count() if (name := f"{stem}-{number}") not in taken)
-    return msgspec.structs.replace(instance, hostname=_parameter(app, "h", "hostname") or free)
+    return msgspec.structs.replace(instance, hostname=_get_docker_parameter(app, "h", "hostname") or free)
 
 
 def hostname_at_launch(instance: Instance, app: RunSpec) -> str | None:
     """Return the host name to pass to Docker, or None if the container cannot have one or the app sets its own."""
-    return instance.hostname if has_lasting_hostname(app) and not _parameter(app, "h", "hostname") else None
+    return instance.hostname if has_lasting_hostname(app) and not _get_docker_parameter(app, "h", "hostname") else None
 
 
 def with_running_hostname(instance: Instance) -> Instance:
@@ -73,30 +73,32 @@ def with_running_hostname(instance: Instance) -> Instance:
     """
     if instance.hostname or not has_lasting_hostname(instance.app):
         return instance
-    name = _config(instance).hostname
+    name = _read_container_config(instance).hostname
     return msgspec.structs.replace(instance, hostname=name) if _HOSTNAME.fullmatch(name) else instance
 
 
-def uncovered_volumes(app: RunSpec, instances: Iterable[Instance]) -> list[str]:
+def find_uncovered_volumes(app: RunSpec, instances: Iterable[Instance]) -> list[str]:
     """Return the `VOLUME` paths of a resident app's image at which the app mounts nothing.
 
     They are known only if one of the instances runs that image. A mount above such a path does not cover it, because
     Docker puts an anonymous volume on top. A mount below it does count, because the app's author has then chosen which
     part to keep.
     """
-    if not (app.resident and isinstance(app, App) and _image(app)):
+    if not (app.resident and isinstance(app, App) and _get_image(app)):
         return []
 
-    configs = (_config(instance) for instance in instances if _image(instance.app) == _image(app))
+    configs = (
+        _read_container_config(instance) for instance in instances if _get_image(instance.app) == _get_image(app)
+    )
     declared = next((config.volumes for config in configs if config.volumes), {})
 
-    mounted = [PurePosixPath(path) for path in _mount_points(app)]
+    mounted = [PurePosixPath(path) for path in _list_mount_points(app)]
     exact = {posixpath.normpath(volume.containerPath) for volume in app.volumes}
     paths = sorted({posixpath.normpath(path)[:_LONGEST_PATH] for path in declared} - exact)
     return [path for path in paths if not any(mount.is_relative_to(path) for mount in mounted)][:_MOST_VOLUMES]
 
 
-def _mount_points(app: App) -> list[str]:
+def _list_mount_points(app: App) -> list[str]:
     """Return the container paths at which the app mounts something that can hold data."""
     paths = [volume.containerPath for volume in app.volumes if volume.secret is None and volume.mode == "RW"]
     assert app.container
@@ -111,11 +113,11 @@ def _mount_points(app: App) -> list[str]:
     return paths
 
 
-def _image(app: RunSpec) -> str | None:
+def _get_image(app: RunSpec) -> str | None:
     return app.container.docker.image if isinstance(app, App) and app.container and app.container.docker else None
 
 
-def _parameter(app: RunSpec, *keys: str) -> str | None:
+def _get_docker_parameter(app: RunSpec, *keys: str) -> str | None:
     """Return the value of the app's last Docker parameter that has one of these keys, or None."""
     docker = app.container.docker if isinstance(app, App) and app.container else None
     return (
@@ -125,7 +127,7 @@ def _parameter(app: RunSpec, *keys: str) -> str | None:
     )
 
 
-def _config(instance: Instance) -> _Config:
+def _read_container_config(instance: Instance) -> _Config:
     """Return the container's configuration from the task's status, or an empty one if that has none."""
     data = instance.task.status.data if instance.task and instance.task.status else None
     try:

@@ -89,7 +89,7 @@ class ResidentInstances:
     def resume(self, instance: Instance) -> None:
         """Take over the hold of an instance from the store. Its lease restarts, as the leaders' clocks may differ."""
         if instance.hold:
-            self._renew(instance.id, instance.hold)
+            self._renew_lease(instance.id, instance.hold)
             self._kill_if_held(instance.id)
 
     def all(self) -> list[Instance]:
@@ -99,7 +99,7 @@ class ResidentInstances:
         instance = self._instances.get(instance_id)
         return instance if instance and _is_resident(instance) else None
 
-    def view(self, instance: Instance) -> Resident:
+    def describe(self, instance: Instance) -> Resident:
         """Return the state of a resident instance as the API shows it."""
         return Resident(
             id=instance.id,
@@ -112,12 +112,12 @@ class ResidentInstances:
             has_health_checks=instance.app.checked,
             awaits_readiness=self._check_readiness(instance),
             awaits_first_start=_awaits_first_start(instance),
-            launch_error=_launch_error(instance),
+            launch_error=_get_launch_error(instance),
             held_for=instance.hold.reason if instance.hold else "",
             resizing=self._launcher.resizer.is_unfinished(instance),
-            site=_site_view(with_volumes(instance, recorded_volumes(instance)).site),
-            move=_stage(instance),
-            spare=_site_view(instance.spare),
+            site=_describe_site(with_volumes(instance, recorded_volumes(instance)).site),
+            move=_get_move_stage(instance),
+            spare=_describe_site(instance.spare),
             keeps_hostname=has_lasting_hostname(instance.app) and instance.hostname is not None,
             hostname=instance.hostname or "",
         )
@@ -127,7 +127,9 @@ class ResidentInstances:
         losses = []
         for app_id in sorted(self._history.ids()):
             if event := self._history.last_volume_loss(app_id):
-                successors = (instance for instance in self._instances.of_app(app_id) if instance.created >= event.at)
+                successors = (
+                    instance for instance in self._instances.list_by_app(app_id) if instance.created >= event.at
+                )
                 has_started = any(instance.task or instance.incarnation > 1 for instance in successors)
                 losses.append(LostVolume(app=app_id, at=event.at, message=event.message, has_started=has_started))
         return losses
@@ -157,10 +159,10 @@ class ResidentInstances:
         if incarnation is not None:
             _require_unused_since(instance, incarnation)
 
-        self._renew(instance.id, hold)
+        self._renew_lease(instance.id, hold)
         if instance.hold is None and instance.agent:
             message = f"instance on {instance.agent.host} stopped for {hold.reason}"
-            self._history.incident(instance, EventKind.KILLED, message)
+            self._history.record_incident(instance, EventKind.KILLED, message)
         if instance.hold != hold:
             # Kill only after the store has caught up. A launch also waits for the store, and the kill must not overtake
             # it.
@@ -186,7 +188,7 @@ class ResidentInstances:
         """Set the host name of a held instance, to match the one under which its new data were written."""
         if instance.hold is None or instance.task:
             raise ResidentConflict(instance, "is not held stopped")
-        siblings = (sibling for sibling in self._instances.of_app(instance.app_id) if sibling.id != instance.id)
+        siblings = (sibling for sibling in self._instances.list_by_app(instance.app_id) if sibling.id != instance.id)
         if any(sibling.hostname == hostname for sibling in siblings):
             raise ResidentConflict(instance, f"cannot be named {hostname}, because another instance has that name")
         self._instances.put(_replace(instance, hostname=hostname), quiet=True)
@@ -213,7 +215,7 @@ class ResidentInstances:
         # The hold and the loss of the volumes are stored in one record, so no leader launches the instance on empty
         # volumes.
         self._instances.put(_replace(instance, agent=None, reservation=None, crashes=None, hold=hold), quiet=True)
-        self._renew(instance.id, hold)
+        self._renew_lease(instance.id, hold)
         self._launcher.look_for_site()
 
     def note_filled(self, instance: Instance) -> None:
@@ -231,17 +233,17 @@ class ResidentInstances:
             self._launcher.check_early(instance)
             self._launcher.enqueue(instance.app)
 
-    def _renew(self, instance_id: str, hold: Hold) -> None:
+    def _renew_lease(self, instance_id: str, hold: Hold) -> None:
         if lease := self._leases.pop(instance_id, None):
             lease.cancel()
         if hold.seconds is not None:
-            self._leases[instance_id] = self._clock.after(hold.seconds, lambda: self._expire(instance_id))
+            self._leases[instance_id] = self._clock.after(hold.seconds, lambda: self._expire_lease(instance_id))
 
-    def _expire(self, instance_id: str) -> None:
+    def _expire_lease(self, instance_id: str) -> None:
         """End a hold that was not renewed. Its client is gone, so a move that has not switched is abandoned too."""
         del self._leases[instance_id]
         if instance := self._instances.get(instance_id):
-            is_abandoned = _stage(instance) in (MoveStage.PLACING, MoveStage.RESERVED)
+            is_abandoned = _get_move_stage(instance) in (MoveStage.PLACING, MoveStage.RESERVED)
             self.release(_replace(instance, move=None) if is_abandoned else instance)
             self._reconcile_soon()
 
@@ -256,7 +258,7 @@ class ResidentInstances:
         """Reserve a spare site on another agent: on `host`, or on any that the app's constraints allow."""
         if instance.site is None:
             raise ResidentConflict(instance, "has no volumes yet")
-        if _stage(instance) in (None, MoveStage.PLACING):
+        if _get_move_stage(instance) in (None, MoveStage.PLACING):
             self._instances.put(_replace(instance, move=Relocation(host=host)), quiet=True)
             self._launcher.look_for_site()
 
@@ -265,7 +267,7 @@ class ResidentInstances:
 
         `incarnation` is the one that the instance had when the copy was made.
         """
-        stage, site, spare = _stage(instance), instance.site, instance.spare
+        stage, site, spare = _get_move_stage(instance), instance.site, instance.spare
         # The client may repeat a request whose answer was lost.
         if stage is MoveStage.SWITCHED and site and site.agent.id == agent_id:
             return
@@ -277,13 +279,15 @@ class ResidentInstances:
             raise ResidentConflict(instance, "has got another volume since its move began")
 
         # The switch and the end of the hold are stored in one record, so no leader finds only one of them.
-        self._put_released(_replace(_swapped(instance), move=Relocation(switched_at=incarnation), crashes=None))
+        self._put_released(
+            _replace(_swap_site_and_spare(instance), move=Relocation(switched_at=incarnation), crashes=None)
+        )
 
     def finish(self, instance: Instance) -> None:
         """Complete a move by releasing the site that the instance has left."""
         if instance.move is None:
             return
-        if _stage(instance) is not MoveStage.SWITCHED:
+        if _get_move_stage(instance) is not MoveStage.SWITCHED:
             raise ResidentConflict(instance, "still uses its old volumes")
         # The original is kept until the copy has proved usable. A suspended instance has no task to prove that.
         if not self._is_ready(instance) and not instance.suspended:
@@ -298,7 +302,7 @@ class ResidentInstances:
             # Returning would silently discard whatever was written to the copy.
             if not _can_return(instance):
                 raise ResidentConflict(instance, "has run on the copy, so its old volumes are out of date")
-            instance = _swapped(instance)
+            instance = _swap_site_and_spare(instance)
         self._instances.put(_replace(self._without_spare(instance), move=None), quiet=True)
         self._launcher.look_for_reservation()
 
@@ -312,7 +316,7 @@ class ResidentInstances:
         if spare and spare.agent.host == host:
             self._abandon_spare(instance)
         elif site and site.agent.host == host and _can_return(instance):
-            self._abandon_spare(_swapped(instance))
+            self._abandon_spare(_swap_site_and_spare(instance))
         elif site and site.agent.host == host:
             self._history.note_lost_volumes(instance)
             self._lifecycle.stop(instance)
@@ -348,7 +352,7 @@ def _is_resident(instance: Instance) -> bool:
     return instance.app.resident and instance.goal is not Goal.DECOMMISSIONED
 
 
-def _stage(instance: Instance) -> MoveStage | None:
+def _get_move_stage(instance: Instance) -> MoveStage | None:
     if instance.move is None:
         return None
     if instance.move.switched_at is not None:
@@ -373,7 +377,7 @@ def _awaits_first_start(instance: Instance) -> bool:
     return all(task.started_at is None for task in instance.tasks)
 
 
-def _launch_error(instance: Instance) -> str:
+def _get_launch_error(instance: Instance) -> str:
     """Return why the instance's first start on the copy has failed, or "".
 
     The agent is compared because the last crash may also date from before the move.
@@ -394,12 +398,12 @@ def _volume_names(site: ReservationSite) -> set[str]:
     return {volume.path for volume in site.reservation.volumes}
 
 
-def _swapped(instance: Instance) -> Instance:
+def _swap_site_and_spare(instance: Instance) -> Instance:
     assert instance.spare
     return _replace(instance, agent=instance.spare.agent, reservation=instance.spare.reservation, spare=instance.site)
 
 
-def _site_view(site: ReservationSite | None) -> VolumeSite | None:
+def _describe_site(site: ReservationSite | None) -> VolumeSite | None:
     """Return a confirmed site as the API shows it, or None. A volume that could not be created has the size 0."""
     if site is None or not site.reservation.confirmed:
         return None

@@ -23,19 +23,19 @@ from random import Random
 
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.instances import Instances
-from mesosctl.runtime.marathon.core.obstacles import Obstacle, no_room, refused_operation
-from mesosctl.runtime.marathon.core.offer_matching import RemainingOffer, demands
+from mesosctl.runtime.marathon.core.obstacles import Obstacle, make_no_room_obstacle, make_refusal_obstacle
+from mesosctl.runtime.marathon.core.offer_matching import RemainingOffer, list_demands
 from mesosctl.runtime.marathon.core.offer_resources import (
     ResourcePool,
+    make_reserve_operations,
+    make_volume,
     reserve,
-    reserve_operations,
-    volume_on,
     volumes_by_id,
 )
 from mesosctl.runtime.marathon.core.reservation_fit import (
     ReservationFit,
-    added_volume,
-    offered_volumes,
+    find_offered_volumes,
+    make_added_volume,
     recorded_volumes,
     with_volumes,
 )
@@ -116,10 +116,12 @@ class Resizer:
 
         Offers are needed when a resize begins, and again after a deployment, to release the surplus.
         """
-        instances = [instance for instance in self._instances.of_app(app_id) if _is_resizable(instance)]
+        instances = [instance for instance in self._instances.list_by_app(app_id) if _is_resizable(instance)]
         for instance in instances:
             known_resize = self._resizes.get(instance.id)
-            if (known_resize or self._differs(instance)) and self._resize(instance) is not known_resize:
+            if (known_resize or self._has_changed_needs(instance)) and self._get_or_start_resize(
+                instance
+            ) is not known_resize:
                 self._want_offers()
 
         if is_deploying:
@@ -155,28 +157,30 @@ class Resizer:
     def seconds_waited(self, lacking: Instance) -> float:
         return self._clock.monotonic() - self._resizes[lacking.id].since
 
-    def use(self, remaining: RemainingOffer, framework_id: str, most: int) -> tuple[RemainingOffer, list[_Operation]]:
+    def use_offer(
+        self, remaining: RemainingOffer, framework_id: str, most: int
+    ) -> tuple[RemainingOffer, list[_Operation]]:
         """Take the next step for each reservation on the offer's agent, until there are `most` operations.
 
         Return the rest of the offer, and the operations. The rest leaves out the reservations on which no task may be
         launched yet.
         """
         operations: list[_Operation] = []
-        for instance in self._instances_on(remaining):
+        for instance in self._list_instances_on_agent(remaining):
             assert instance.reservation
             if len(operations) >= most:
                 break
-            with self._faults.contained(instance.app_id, "resize its reservation"):
-                free, steps = self._step(instance, remaining, framework_id)
+            with self._faults.contain_errors(instance.app_id, "resize its reservation"):
+                free, steps = self._plan_next_step(instance, remaining, framework_id)
                 operations += steps
                 if steps or self.is_lacking(instance):
                     reserved = {id: idle for id, idle in remaining.reserved.items() if id != instance.reservation.id}
                     remaining = remaining._replace(pool=free, reserved=reserved)
         return remaining, operations
 
-    def _instances_on(self, remaining: RemainingOffer) -> list[Instance]:
+    def _list_instances_on_agent(self, remaining: RemainingOffer) -> list[Instance]:
         """Return the instances that have idle resources in the offer, or are being resized on its agent."""
-        offered = filter(None, map(self._instances.with_reservation, remaining.reserved))
+        offered = filter(None, map(self._instances.find_by_reservation, remaining.reserved))
         instances = {instance.id: instance for instance in offered}
         for id, resize in self._resizes.items():
             instance = None if resize.stage is _Stage.EXACT else self._instances.get(id)
@@ -184,7 +188,7 @@ class Resizer:
                 instances[id] = instance
         return list(filter(_is_resizable, instances.values()))
 
-    def _step(
+    def _plan_next_step(
         self, instance: Instance, remaining: RemainingOffer, framework_id: str
     ) -> tuple[ResourcePool, list[_Operation]]:
         """Work out the next operations for one instance's reservation.
@@ -195,39 +199,39 @@ class Resizer:
         assert instance.reservation
         reservation_id = instance.reservation.id
         idle = remaining.reserved.get(reservation_id, ())
-        observed = self._observed(instance, idle)
+        observed = self._sync_volumes_with_offer(instance, idle)
         if observed is None:
             return remaining.pool, []
 
-        fit = self._fit(observed, idle, remaining.pool)
+        fit = self._compute_fit(observed, idle, remaining.pool)
         needs_volumes = bool(fit.disks) and observed.task is None
         is_lacking = fit.is_short or bool(fit.to_reserve) or needs_volumes
         surplus = fit.surplus.resources()
         if not (is_lacking or surplus or observed.id in self._resizes):
             return remaining.pool, []
 
-        resize = self._resize(observed)
+        resize = self._get_or_start_resize(observed)
         if not is_lacking:
-            self._reach(observed, resize, _Stage.SUFFICIENT if surplus else _Stage.EXACT)
+            self._set_stage(observed, resize, _Stage.SUFFICIENT if surplus else _Stage.EXACT)
             unreserve = _Operation(type=_Operation.Type.UNRESERVE, unreserve=_Operation.Unreserve(surplus))
             return remaining.pool, [unreserve] if surplus and self._has_proven_itself(observed) else []
 
-        self._reach(observed, resize, _Stage.LACKING)
+        self._set_stage(observed, resize, _Stage.LACKING)
         # Reserve nothing unless the agent has room for everything.
         if fit.is_short:
-            resize.obstacle = no_room(remaining.agent.host, fit.shortages, fit.missing_ports)
+            resize.obstacle = make_no_room_obstacle(remaining.agent.host, fit.shortages, fit.missing_ports)
             return remaining.pool, []
 
         if fit.to_reserve:
             options = self._options
             reserved = reserve(fit.to_reserve, reservation_id, framework_id, options.role, options.principal or "")
-            operations = reserve_operations(reserved, ())
+            operations = make_reserve_operations(reserved, ())
         else:
-            operations = self._volume_operations(observed, fit, idle)
+            operations = self._make_volume_operations(observed, fit, idle)
         self._count_attempt(resize, operations[0], remaining.agent.host)
         return fit.free, operations
 
-    def _observed(self, instance: Instance, idle: Sequence[Resource]) -> Instance | None:
+    def _sync_volumes_with_offer(self, instance: Instance, idle: Sequence[Resource]) -> Instance | None:
         """Update a stopped instance's volume records from an offer's `idle` resources, and return the instance.
 
         An instance with a task is returned unchanged. Return None if nothing should be done for it on this offer.
@@ -245,7 +249,7 @@ class Resizer:
             # Its volumes are being copied.
             return None
 
-        volumes = offered_volumes(instance, self._definition(instance), idle)
+        volumes = find_offered_volumes(instance, self._definition(instance), idle)
         if volumes is None:
             return None
         observed = with_volumes(instance, volumes)
@@ -253,7 +257,9 @@ class Resizer:
             self._instances.put(observed, quiet=True)
         return observed
 
-    def _volume_operations(self, instance: Instance, fit: ReservationFit, idle: Sequence[Resource]) -> list[_Operation]:
+    def _make_volume_operations(
+        self, instance: Instance, fit: ReservationFit, idle: Sequence[Resource]
+    ) -> list[_Operation]:
         """Return the operations that grow the existing volumes and create the new ones, from reserved disk space."""
         offered = volumes_by_id(idle)
         existing = {volume.path: offered[volume.id] for volume in recorded_volumes(instance)}
@@ -263,7 +269,7 @@ class Resizer:
                 grow = _Operation.GrowVolume(volume=existing[name], addition=disk)
                 operations.append(_Operation(type=_Operation.Type.GROW_VOLUME, grow_volume=grow))
             else:
-                volume = volume_on(disk, added_volume(instance, name), self._options.principal or "")
+                volume = make_volume(disk, make_added_volume(instance, name), self._options.principal or "")
                 operations.append(_Operation(type=_Operation.Type.CREATE, create=_Operation.Create((volume,))))
         return operations
 
@@ -272,9 +278,9 @@ class Resizer:
         assert operation.type
         resize.attempts = resize.attempts + 1 if operation.type is resize.operation else 1
         resize.operation = operation.type
-        resize.obstacle = refused_operation(host, operation.type) if resize.attempts >= _ATTEMPTS else None
+        resize.obstacle = make_refusal_obstacle(host, operation.type) if resize.attempts >= _ATTEMPTS else None
 
-    def _reach(self, instance: Instance, resize: _Resize, stage: _Stage) -> None:
+    def _set_stage(self, instance: Instance, resize: _Resize, stage: _Stage) -> None:
         """Change the stage of a resize and, if it differs, have the app reconciled."""
         if stage is not resize.stage:
             resize.stage = stage
@@ -289,24 +295,24 @@ class Resizer:
             return instance.suspended
         return instance.condition is Condition.RUNNING and self._instances.age(instance.task) >= KEEP_SECONDS
 
-    def _resize(self, instance: Instance) -> _Resize:
+    def _get_or_start_resize(self, instance: Instance) -> _Resize:
         """Return the state of the instance's resize, starting a new one if its situation has changed."""
         assert instance.reservation
         task_id = instance.task.id if instance.task else None
-        situation = (instance.reservation.id, task_id, _needs(self._definition(instance)))
+        situation = (instance.reservation.id, task_id, _summarize_needs(self._definition(instance)))
         resize = self._resizes.get(instance.id)
         if resize is None or resize.situation != situation:
-            needs_more = self._fit(instance, (), ResourcePool(())).is_short
+            needs_more = self._compute_fit(instance, (), ResourcePool(())).is_short
             stage = _Stage.LACKING if needs_more else _Stage.SUFFICIENT
             resize = self._resizes[instance.id] = _Resize(situation, self._clock.monotonic(), stage)
         return resize
 
-    def _differs(self, instance: Instance) -> bool:
+    def _has_changed_needs(self, instance: Instance) -> bool:
         """Return whether the instance's next definition needs other resources or volumes than its current one."""
         spec = self._definition(instance)
-        return spec is not instance.app and _needs(spec) != _needs(instance.app)
+        return spec is not instance.app and _summarize_needs(spec) != _summarize_needs(instance.app)
 
-    def _fit(self, instance: Instance, idle: Sequence[Resource], free: ResourcePool) -> ReservationFit:
+    def _compute_fit(self, instance: Instance, idle: Sequence[Resource], free: ResourcePool) -> ReservationFit:
         return ReservationFit(instance, self._definition(instance), idle, free, self._options.role, self._random)
 
 
@@ -314,6 +320,6 @@ def _is_resizable(instance: Instance) -> bool:
     return instance.site is not None and instance.goal is not Goal.DECOMMISSIONED
 
 
-def _needs(spec: RunSpec) -> object:
+def _summarize_needs(spec: RunSpec) -> object:
     """Return everything that a reservation is made for, as a value that is only meant to be compared."""
-    return demands(spec), defined_sizes(spec)
+    return list_demands(spec), defined_sizes(spec)

@@ -61,7 +61,7 @@ class Revives:
             self._requested = at
             self._schedule()
 
-    def answered(self, declined: int) -> None:
+    def record_answers(self, declined: int) -> None:
         """Note that the master has received answers to some offers, and charge the declined ones to the budget."""
         now = self._clock.monotonic()
         full_at = max(self._budget_full_at, now) + declined / _DECLINES_PER_SECOND
@@ -78,7 +78,7 @@ class Revives:
         """Allow the next revive immediately, for a new connection to the master."""
         self._last = -inf
 
-    def _allowed_at(self) -> float:
+    def _compute_earliest_time(self) -> float:
         """Return the earliest time at which the rules allow the next revive."""
         if self._interval is not None:
             return self._last + self._interval
@@ -90,7 +90,7 @@ class Revives:
         if self._timer:
             self._timer.cancel()
             self._timer = None
-        wait = max(self._requested, self._allowed_at()) - self._clock.monotonic()
+        wait = max(self._requested, self._compute_earliest_time()) - self._clock.monotonic()
         if wait <= 0:
             self._send()
         elif wait < inf:

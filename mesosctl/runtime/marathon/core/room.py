@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterable, Sequence
 
-from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, Reason, RemainingOffer, demands
+from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, Reason, RemainingOffer, list_demands
 from mesosctl.runtime.marathon.core.offer_resources import ResourcePool
 from mesosctl.runtime.marathon.core.placement import Placement
 from mesosctl.runtime.marathon.core.structs import Instance, TaskAgent
@@ -38,7 +38,7 @@ class RoomForApp:
     def suffices(self, count: int, without: Sequence[Instance] = ()) -> bool:
         """Return whether `count` more instances would fit once the instances in `without` have stopped."""
         placed = self._placed.without(without, config_version(self._app))
-        turns, misses = deque(self._offers_without(without)), 0
+        turns, misses = deque(self._simulate_offers_without(without)), 0
 
         # The offers take turns. Give up after a whole round in which none of them took an instance.
         while count > 0 and misses < len(turns):
@@ -54,19 +54,21 @@ class RoomForApp:
                 turns.append(offer)
         return count <= 0
 
-    def _offers_without(self, stopped: Sequence[Instance]) -> Iterable[RemainingOffer]:
+    def _simulate_offers_without(self, stopped: Sequence[Instance]) -> Iterable[RemainingOffer]:
         """Return the offers as they would be once these instances have stopped, with their agents first."""
         offers: dict[str, RemainingOffer] = {}
         for instance in stopped:
             if agent := instance.agent:
-                offer = offers.get(agent.id) or self._offers.get(agent.id) or _empty_offer(agent)
-                free = Resources.of(offer.pool.resources()).unallocated() + self._used_by(instance)
-                offers[agent.id] = offer._replace(pool=ResourcePool(free.messages(Form.REFINED)))
+                offer = offers.get(agent.id) or self._offers.get(agent.id) or _make_empty_offer(agent)
+                free = Resources.from_messages(offer.pool.resources()).to_unallocated() + self._sum_used_resources(
+                    instance
+                )
+                offers[agent.id] = offer._replace(pool=ResourcePool(free.to_messages(Form.REFINED)))
         return [*offers.values(), *(offer for id, offer in self._offers.items() if id not in offers)]
 
-    def _used_by(self, instance: Instance) -> Resources:
+    def _sum_used_resources(self, instance: Instance) -> Resources:
         """Return the resources that the instance would free by stopping, including its host ports."""
-        parts = demands(instance.app)
+        parts = list_demands(instance.app)
         amounts = [
             f"{name}:{sum(getattr(part, name) for part in parts):.3f}" for name in ("cpus", "mem", "disk", "gpus")
         ]
@@ -75,6 +77,6 @@ class RoomForApp:
         return Resources.parse(";".join(amounts), default_role=next(iter(self._matcher.roles(instance.app))))
 
 
-def _empty_offer(agent: TaskAgent) -> RemainingOffer:
+def _make_empty_offer(agent: TaskAgent) -> RemainingOffer:
     offer = Offer(id=OfferID(""), framework_id=FrameworkID(""), agent_id=AgentID(agent.id), hostname=agent.host)
     return RemainingOffer(offer, agent, ResourcePool(()), {})

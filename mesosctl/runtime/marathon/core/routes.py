@@ -53,7 +53,7 @@ class AppRoutes(NamedTuple):
         lost = (f"{claim} is not served: it belongs to {holder}" for claim, holder in self.lost.items())
         return [*self.exposure.problems, *lost]
 
-    def holder(self, route: IngressRoute, name: str) -> str | None:
+    def find_holder(self, route: IngressRoute, name: str) -> str | None:
         """Return the id of the other app that holds one of this route's claims, or None.
 
         `name` identifies the claim, as in `host name a.example` or `port 10000`.
@@ -83,22 +83,26 @@ class RouteTable:
             self._root, self._apps = self._workloads.root, self._settle_claims()
         return self._apps
 
-    def live(self, app_routes: AppRoutes, requested: IngressRoute) -> LiveRoute:
+    def make_live_route(self, app_routes: AppRoutes, requested: IngressRoute) -> LiveRoute:
         """Return a requested route as the ingress gets it: without the claims of other apps, and with its tasks."""
-        hosts = tuple(host for host in requested.hosts if not app_routes.holder(requested, f"host name {host}"))
-        port = None if app_routes.holder(requested, f"port {requested.port}") else requested.port
+        hosts = tuple(host for host in requested.hosts if not app_routes.find_holder(requested, f"host name {host}"))
+        port = None if app_routes.find_holder(requested, f"port {requested.port}") else requested.port
         publishes_port = requested.publishes_port and requested.index not in app_routes.private_ports
         layout = _replace(requested, hosts=hosts, port=port, publishes_port=publishes_port, instances=0)
 
-        upstreams = tuple(sorted(self._upstreams(layout), key=lambda upstream: upstream.task))
-        revision = RouteRevision(_digest(layout), _digest(upstreams), _is_probed(app_routes.app, layout))
+        upstreams = tuple(sorted(self._list_upstreams(layout), key=lambda upstream: upstream.task))
+        revision = RouteRevision(
+            _compute_digest(layout), _compute_digest(upstreams), _is_probed(app_routes.app, layout)
+        )
         return LiveRoute(_replace(layout, instances=app_routes.app.instances, upstreams=upstreams), revision)
 
     def _settle_claims(self) -> dict[str, AppRoutes]:
         """Give each host name and port to the most senior app that claims it, and return the routes by app id."""
         holders: dict[IngressClaim, IngressRoute] = {}
         settled = {}
-        for app in sorted((spec for spec in self._workloads.specs.values() if isinstance(spec, App)), key=_seniority):
+        for app in sorted(
+            (spec for spec in self._workloads.specs.values() if isinstance(spec, App)), key=_rank_by_seniority
+        ):
             cached = self._apps.get(app.id)
             exposed = cached.exposure if cached and cached.app is app else exposure(app)
             lost = {}
@@ -112,11 +116,11 @@ class RouteTable:
         _settle_deployment_groups(settled)
         return settled
 
-    def _upstreams(self, route: IngressRoute) -> Iterator[Upstream]:
+    def _list_upstreams(self, route: IngressRoute) -> Iterator[Upstream]:
         """Yield the route's tasks that may get requests, each with its address and state."""
         workloads = self._workloads
         for instance in workloads.instances(route.app):
-            address = _address(instance, route.index)
+            address = _find_task_address(instance, route.index)
             if address and (state := workloads.upstream_state(instance)):
                 yield Upstream(instance.task_id, *address, state)
 
@@ -131,7 +135,7 @@ def _settle_deployment_groups(apps: Mapping[str, AppRoutes]) -> None:
             app_routes.private_ports.add(member.route.index)
 
 
-def _seniority(app: App) -> tuple[bool, str, str]:
+def _rank_by_seniority(app: App) -> tuple[bool, str, str]:
     """Return the sort key for competing claims: apps with ingress labels first, then the oldest configuration.
 
     This only settles conflicts from before the cluster had an ingress. Later ones are refused.
@@ -150,7 +154,7 @@ def _is_probed(app: App, route: IngressRoute) -> bool:
     return isinstance(port, PortMapping) and port.containerPort != 0
 
 
-def _address(instance: Instance, index: int) -> tuple[str, int] | None:
+def _find_task_address(instance: Instance, index: int) -> tuple[str, int] | None:
     """Return the host and port at which the instance's port with this index is reached, or None.
 
     This is the agent's host and the host port, or the container's own address if the port has no host port.
@@ -166,7 +170,7 @@ def _address(instance: Instance, index: int) -> tuple[str, int] | None:
     return None if host_port is None else (instance.agent.host, host_port)
 
 
-def _digest(value: object) -> str:
+def _compute_digest(value: object) -> str:
     """Return a short hash of the value.
 
     The ingress only hands it back, so different releases need not use the same algorithm, but it must be allowed in

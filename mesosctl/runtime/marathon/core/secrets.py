@@ -109,24 +109,26 @@ class SecretStore:
 
     def resolve(self, spec: RunSpec) -> SecretValues:
         """Return the decrypted values for a task of this definition, or raise UnavailableSecretError."""
-        if unsupported := self._unsupported(spec):
+        if unsupported := self._find_unsupported_uses(spec):
             raise UnavailableSecretError(unsupported[0].message)
         return {
-            local: Secret(type=Secret.Type.VALUE, value=Secret.Value(self._value(spec, secret_name(secret.source))))
+            local: Secret(
+                type=Secret.Type.VALUE, value=Secret.Value(self._read_value_for(spec, secret_name(secret.source)))
+            )
             for local, secret in spec.secrets.items()
         }
 
     def violations(self, spec: RunSpec) -> Iterator[Violation]:
         """Yield each reason why the secrets of this definition would keep a task from being launched now."""
         if spec.instances:
-            yield from self._unsupported(spec)
+            yield from self._find_unsupported_uses(spec)
         for path, name in secret_sources(spec):
             try:
-                self._value(spec, name)
+                self._read_value_for(spec, name)
             except UnavailableSecretError as error:
                 yield Violation(path, str(error))
 
-    def _unsupported(self, spec: RunSpec) -> list[Violation]:
+    def _find_unsupported_uses(self, spec: RunSpec) -> list[Violation]:
         """Return the definition's uses of secrets that Apache Mesos does not support, if this cluster runs it.
 
         The API refuses such definitions, but a restore can bring them from a cluster with the bundled runtime.
@@ -134,20 +136,20 @@ class SecretStore:
         uses = refused_secrets(spec) if self._apache_mesos else ()
         return [Violation("/secrets", f"{use.path}: {use.message}") for use in uses]
 
-    def problem(self, name: str) -> str | None:
+    def explain_unreadable(self, name: str) -> str | None:
         """Return why a secret cannot be read, or None if it can."""
         try:
-            self._open(name)
+            self._read_value(name)
         except UnavailableSecretError as error:
             return str(error)
         return None
 
-    def old_values(self, spec: RunSpec, launched_at: float) -> list[str]:
+    def list_outdated_names(self, spec: RunSpec, launched_at: float) -> list[str]:
         """Return the names of the definition's secrets that have changed since one of its tasks was launched."""
         names = {name for _, name in secret_sources(spec) if name in self.sealed}
         return sorted(name for name in names if not _is_current(self.sealed[name], launched_at))
 
-    def changed(
+    def make_updated_secret(
         self, name: str, value: bytes, launches: Sequence[SecretLaunch], now: float, by: str | None
     ) -> SealedSecret:
         """Return the record to store when a secret is set to `value`.
@@ -159,7 +161,7 @@ class SecretStore:
         current = self.sealed.get(name)
         if current is None:
             return self.seal(name, value, now, by)
-        if self._holds(name, current, value):
+        if self._has_value(name, current, value):
             return replace(current, is_rollback=False)
 
         now = max(now, current.changed + _TICK)
@@ -167,49 +169,49 @@ class SecretStore:
         sealed, previous = self.seal(name, value, now, by), current.previous
 
         # If the secret returns to its previous value, the tasks that still have that value are up to date again.
-        if previous and self._holds(name, previous, value):
-            periods = _pruned(previous, launches).periods
-            return replace(sealed, periods=periods, previous=_pruned(replaced, launches))
+        if previous and self._has_value(name, previous, value):
+            periods = _prune_periods(previous, launches).periods
+            return replace(sealed, periods=periods, previous=_prune_periods(replaced, launches))
 
-        users = users_of(current, launches)
+        users = classify_users(current, launches)
         if previous and users.on_previous and not users.up_to_date:
             # No app has moved to the value that is replaced, so the one before it is the last that is known to work.
-            return replace(sealed, previous=_pruned(previous, launches))
-        return replace(sealed, previous=_pruned(replaced, launches))
+            return replace(sealed, previous=_prune_periods(previous, launches))
+        return replace(sealed, previous=_prune_periods(replaced, launches))
 
-    def previous_value(self, name: str) -> bytes | None:
+    def read_previous_value(self, name: str) -> bytes | None:
         """Return the value that a rollback would restore, or None. Raise UnavailableSecretError if it is unreadable."""
         previous = self.sealed[name].previous
         return self._decrypt(name, previous) if previous else None
 
     def seal(self, name: str, value: bytes, now: float, by: str | None) -> SealedSecret:
         """Encrypt a value with the first key. Raise UnavailableSecretError if there is no key."""
-        key = self._present_keys()[0]
+        key = self._get_keys()[0]
         return SealedSecret(secret_cipher.fingerprint(key), secret_cipher.encrypt(key, name, value), now, by)
 
-    def _value(self, spec: RunSpec, name: str) -> bytes:
+    def _read_value_for(self, spec: RunSpec, name: str) -> bytes:
         """Return a secret's value, provided that the definition can use it: a variable can only hold text."""
-        value = self._open(name)
+        value = self._read_value(name)
         if is_variable(spec, name) and not is_text(value):
             raise UnavailableSecretError(f"the secret {name} is not text, so it can only be a file")
         return value
 
-    def _holds(self, name: str, sealed: SealedSecret, value: bytes) -> bool:
+    def _has_value(self, name: str, sealed: SealedSecret, value: bytes) -> bool:
         """Return whether a sealed secret has this value. An unreadable one does not."""
         try:
             return hmac.compare_digest(self._decrypt(name, sealed), value)
         except UnavailableSecretError:
             return False
 
-    def _open(self, name: str) -> bytes:
+    def _read_value(self, name: str) -> bytes:
         if name not in self.sealed:
             # If secrets are turned off, this raises an error that explains more.
-            self._present_keys()
+            self._get_keys()
             raise UnavailableSecretError(f"the secret {name} does not exist; run: mesosctl secret set {name}")
         return self._decrypt(name, self.sealed[name])
 
     def _decrypt(self, name: str, sealed: SealedSecret) -> bytes:
-        key = next((key for key in self._present_keys() if secret_cipher.fingerprint(key) == sealed.key), None)
+        key = next((key for key in self._get_keys() if secret_cipher.fingerprint(key) == sealed.key), None)
         if key is None:
             raise UnavailableSecretError(
                 f"the secret {name} was encrypted with a key that this Marathon lacks ({sealed.key}); run "
@@ -220,13 +222,13 @@ class SecretStore:
             raise UnavailableSecretError(f"the secret {name} is damaged; set it again with --force")
         return value
 
-    def _present_keys(self) -> Sequence[bytes]:
+    def _get_keys(self) -> Sequence[bytes]:
         if self._keys is None:
             raise UnavailableSecretError(SECRETS_OFF)
         return self._keys()
 
 
-def users_of(sealed: SealedSecret, launches: Sequence[SecretLaunch]) -> SecretUsers:
+def classify_users(sealed: SealedSecret, launches: Sequence[SecretLaunch]) -> SecretUsers:
     """Sort the apps and pods that use a secret by the value that their tasks were launched with."""
     old = [launch for launch in launches if not _is_current(sealed, launch.at)]
     outdated = {launch.id for launch in old}
@@ -242,7 +244,7 @@ def _is_current(sealed: SealedSecret, launched_at: float) -> bool:
     return launched_at >= sealed.changed or sealed.was_current(launched_at)
 
 
-def _pruned(sealed: SealedSecret, launches: Sequence[SecretLaunch]) -> SealedSecret:
+def _prune_periods(sealed: SealedSecret, launches: Sequence[SecretLaunch]) -> SealedSecret:
     """Return the secret without the periods from which no task is left, so that its record does not keep growing."""
     periods = ((start, end) for start, end in sealed.periods if any(start <= launch.at < end for launch in launches))
     return replace(sealed, periods=tuple(periods))

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from mesosctl.runtime.addresses import host_text
+from mesosctl.runtime.addresses import format_url_host
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.routes import AppRoutes, LiveRoute, RouteSource, RouteTable
 from mesosctl.shared.marathon_model import App, RunSpec, config_version, seconds
@@ -105,30 +105,30 @@ class Serving:
         """Return the settings of the ingress from the latest report, or None if there is no ingress or no report."""
         if not self._received or not self._workloads.has_ingress:
             return None
-        return _facts(next(reversed(self._received.values())).report)
+        return _extract_facts(next(reversed(self._received.values())).report)
 
-    def urls(self, app: RunSpec) -> tuple[AppUrl, ...]:
+    def list_urls(self, app: RunSpec) -> tuple[AppUrl, ...]:
         """Return all URLs of the app, each with its state. A pod has none."""
         if not isinstance(app, App) or not (self._workloads.has_ingress or has_labels(app)):
             return ()
         app_routes = self._routes.apps.get(app.id)
         if app_routes is None:
             return ()
-        hosts = self._hosts()
-        return tuple(url for port in self._ports(app_routes) for url in self._urls_of(port, hosts))
+        hosts = self._list_ingress_hosts()
+        return tuple(url for port in self._list_ports(app_routes) for url in self._judge_urls(port, hosts))
 
-    def warnings(self, app: RunSpec) -> Iterator[AppWarning]:
+    def find_warnings(self, app: RunSpec) -> Iterator[AppWarning]:
         """Yield the problems of URLs that are served nevertheless.
 
         These are failed certificate orders, names without a certificate, some unreachable tasks, and tasks that listen
         only on a loopback address.
         """
-        for message in self.failed_orders(app):
+        for message in self.describe_failed_orders(app):
             yield AppWarning(code=WarningCode.ORDER_FAILED, message=message, fix="mesosctl doctor says what to do")
 
         app_routes = self._routes.apps.get(app.id)
-        reports = [self._received[host].report for host in self._hosts() if self._is_fresh(host)]
-        for port in self._ports(app_routes) if app_routes and reports else ():
+        reports = [self._received[host].report for host in self._list_ingress_hosts() if self._is_fresh(host)]
+        for port in self._list_ports(app_routes) if app_routes and reports else ():
             for name in port.live.route.hosts:
                 if any(name in report.uncertified for report in reports):
                     yield AppWarning(
@@ -138,15 +138,15 @@ class Serving:
                     )
 
             for report in reports:
-                unreachable = _unreachable(port, report)
+                unreachable = _list_unreachable_faults(port, report)
                 if 0 < len(unreachable) < len(port.ready):
                     share = f"{len(unreachable)} of {len(port.ready)} tasks"
                     message = f"the ingress on {report.host} cannot reach {share}: {unreachable[0].message}"
                     yield AppWarning(code=WarningCode.TASKS_UNREACHABLE, message=message)
                 if not port.ready.isdisjoint(report.loopback_only.get(port.key, ())):
-                    yield _loopback_warning(report.host)
+                    yield _make_loopback_warning(report.host)
 
-    def failed_orders(self, app: RunSpec) -> Iterator[str]:
+    def describe_failed_orders(self, app: RunSpec) -> Iterator[str]:
         """Yield a message for each of the app's host names whose last ACME certificate order has failed.
 
         The last report of a host that has fallen silent still counts.
@@ -154,13 +154,13 @@ class Serving:
         app_routes = self._routes.apps.get(app.id)
         if app_routes is None:
             return
-        reports = [self._received[host].report for host in self._hosts() if host in self._received]
+        reports = [self._received[host].report for host in self._list_ingress_hosts() if host in self._received]
         for name in dict.fromkeys(name for route in app_routes.exposure.routes for name in route.hosts):
             if failing := [report for report in reports if name in report.failed_orders]:
                 hosts = ", ".join(report.host for report in failing)
                 yield f"the order for {name} has failed on {hosts}: {failing[0].failed_orders[name]}"
 
-    def _hosts(self) -> list[str]:
+    def _list_ingress_hosts(self) -> list[str]:
         """Return the ingress hosts that are reporting, and the others that their reports mention.
 
         If none is reporting, the most recent report is used.
@@ -173,7 +173,7 @@ class Serving:
     def _is_fresh(self, host: str) -> bool:
         return host in self._received and self._clock.monotonic() - self._received[host].at < STALE_SECONDS
 
-    def _ports(self, app_routes: AppRoutes) -> Iterator[_Port]:
+    def _list_ports(self, app_routes: AppRoutes) -> Iterator[_Port]:
         """Yield each of the app's ports that has a route, including routes whose labels were refused."""
         version = config_version(app_routes.app)
         instances = self._workloads.instances(app_routes.app.id)
@@ -181,11 +181,11 @@ class Serving:
         age = max(0.0, self._clock.now() - seconds(version))
 
         for route in sorted((*app_routes.exposure.routes, *app_routes.exposure.refused), key=lambda route: route.index):
-            live = self._routes.live(app_routes, route)
+            live = self._routes.make_live_route(app_routes, route)
             ready = current_task_ids.intersection(task.task for task in live.route.upstreams if task.state == "ready")
             yield _Port(app_routes, route, live, frozenset(ready), age)
 
-    def _urls_of(self, port: _Port, hosts: Sequence[str]) -> Iterator[AppUrl]:
+    def _judge_urls(self, port: _Port, hosts: Sequence[str]) -> Iterator[AppUrl]:
         """Yield the URLs of one port with their states: first its host names, then its service port on each host."""
         route, facts = port.requested, self.facts() or IngressFacts()
         is_asked_for = _is_asked_for(port.owned, route)
@@ -199,8 +199,8 @@ class Serving:
 
         for name in route.hosts:
             url = next(facts.urls(_replace(route, hosts=(name,))))
-            finding = self._on_all(port, hosts, name)
-            yield _with(_replace(template, url=url, host_name=name), finding)
+            finding = self._judge_on_hosts(port, hosts, name)
+            yield _apply_finding(_replace(template, url=url, host_name=name), finding)
 
         template = _replace(template, public=facts.has_public_port(port.live.route))
         # A port that has a host name is required only at that name. Its service port is optional, unless a label sets
@@ -210,34 +210,34 @@ class Serving:
         reported = [host for host in hosts if host in self._received] if route.port else []
         if reported and facts.serves(route) and route not in port.owned.exposure.refused:
             for host in reported:
-                url = _service_url(route, self._received[host].report)
-                yield _with(_replace(template, url=url), self._on_all(port, [host], None))
+                url = _format_service_url(route, self._received[host].report)
+                yield _apply_finding(_replace(template, url=url), self._judge_on_hosts(port, [host], None))
         elif is_asked_for and not route.hosts:
-            yield _with(template, self._on_all(port, hosts, None))
+            yield _apply_finding(template, self._judge_on_hosts(port, hosts, None))
 
-    def _on_all(self, port: _Port, hosts: Sequence[str], name: str | None) -> _Finding:
+    def _judge_on_hosts(self, port: _Port, hosts: Sequence[str], name: str | None) -> _Finding:
         """Return the worst finding of these hosts about the host name `name`, or the service port if that is None."""
         if not self._workloads.has_ingress:
             return _Finding(UrlState.UNKNOWN, UrlReason.NO_INGRESS, "no ingress follows this Marathon")
-        if objection := _objection(port, name, self.facts()):
+        if objection := _find_definition_problem(port, name, self.facts()):
             return objection
         if not hosts:
             message = "the ingress does not report what it serves; it may be older than Marathon"
             return _Finding(UrlState.UNKNOWN, UrlReason.NO_REPORT, message)
 
-        findings = [self._on_host(port, host, name) for host in hosts]
+        findings = [self._judge_on_host(port, host, name) for host in hosts]
         worst = min(findings, key=lambda finding: _WORST_FIRST.index(finding.state))
         concerned = (host for finding in findings if finding.reason == worst.reason for host in finding.hosts)
         return worst._replace(hosts=tuple(concerned))
 
-    def _on_host(self, port: _Port, host: str, name: str | None) -> _Finding:
+    def _judge_on_host(self, port: _Port, host: str, name: str | None) -> _Finding:
         """Return the state of a host name, or of the service port if `name` is None, on one ingress host.
 
         It is served if the host has applied the current route, reports no fault for it, and can reach at least one
         ready task.
         """
         if not self._is_fresh(host):
-            return self._silent(host)
+            return self._judge_silent_host(host)
 
         report = self._received[host].report
         applied, desired = report.revisions.get(port.key), port.live.revision
@@ -250,26 +250,26 @@ class Serving:
 
         for fault in report.faults.get(port.key, ()):
             if fault.concerns(name):
-                return self._faulty(port, host, [fault], f"{fault.message} on {host}")
-        if name and port.requested.redirects and _facts(report).lacks_https:
+                return self._make_fault_finding(port, host, [fault], f"{fault.message} on {host}")
+        if name and port.requested.redirects and _extract_facts(report).lacks_https:
             message = "it redirects to HTTPS, but the ingress has no certificate"
             return _Finding(UrlState.NOT_SERVED, UrlReason.NO_HTTPS, message, (host,), port.age)
 
         if not port.ready:
-            return _without_tasks(port)
-        unreachable = _unreachable(port, report)
+            return _judge_without_ready_tasks(port)
+        unreachable = _list_unreachable_faults(port, report)
         if len(unreachable) == len(port.ready):
             message = f"the ingress on {host} cannot connect to its tasks: {unreachable[0].message}"
-            return self._faulty(port, host, unreachable, message)
+            return self._make_fault_finding(port, host, unreachable, message)
         return _Finding(UrlState.SERVED) if applied.tasks == desired.tasks else catching_up
 
-    def _faulty(self, port: _Port, host: str, faults: Sequence[RouteFault], message: str) -> _Finding:
+    def _make_fault_finding(self, port: _Port, host: str, faults: Sequence[RouteFault], message: str) -> _Finding:
         """Return a NOT_SERVED finding that has lasted since the host first reported one of these faults."""
         since = min(self._received[host].faults_since[port.key, port.live.revision.layout, fault] for fault in faults)
         lasted = self._clock.monotonic() - since
         return _Finding(UrlState.NOT_SERVED, faults[0].reason, message, (host,), lasted)
 
-    def _silent(self, host: str) -> _Finding:
+    def _judge_silent_host(self, host: str) -> _Finding:
         """Return the finding for a host without a recent report. Shortly after the first report, it is only pending."""
         now = self._clock.monotonic()
         if host in self._received:
@@ -280,7 +280,7 @@ class Serving:
         return _Finding(UrlState.UNKNOWN, UrlReason.NO_REPORT, f"the ingress on {host} does not report", (host,))
 
 
-def _objection(port: _Port, name: str | None, facts: IngressFacts | None) -> _Finding | None:
+def _find_definition_problem(port: _Port, name: str | None, facts: IngressFacts | None) -> _Finding | None:
     """Return why no ingress host can serve the host name `name`, or the service port if that is None.
 
     The result is None if neither the app's labels nor the settings of the ingress rule it out.
@@ -293,7 +293,7 @@ def _objection(port: _Port, name: str | None, facts: IngressFacts | None) -> _Fi
     elif route in app_routes.exposure.refused:
         problems = (problem for problem in app_routes.exposure.label_problems if problem.port_index == route.index)
         reason, message = UrlReason.BAD_LABEL, next(problem.sentence for problem in problems if problem.ends_service)
-    elif holder := app_routes.holder(route, f"host name {name}" if name else f"port {route.port}"):
+    elif holder := app_routes.find_holder(route, f"host name {name}" if name else f"port {route.port}"):
         reason, message = UrlReason.TAKEN, f"it belongs to {holder}"
     elif name is None and route.port is None:
         reason, message = UrlReason.BAD_LABEL, f"the port with the index {route.index} has no host name or service port"
@@ -307,7 +307,7 @@ def _objection(port: _Port, name: str | None, facts: IngressFacts | None) -> _Fi
     return _Finding(UrlState.NOT_SERVED, reason, message, seconds=port.age)
 
 
-def _without_tasks(port: _Port) -> _Finding:
+def _judge_without_ready_tasks(port: _Port) -> _Finding:
     """Return the finding for a port that has no ready task of the current configuration."""
     states = {upstream.state for upstream in port.live.route.upstreams}
     if "ready" in states:
@@ -320,12 +320,12 @@ def _without_tasks(port: _Port) -> _Finding:
     return _Finding(UrlState.NOT_SERVED, UrlReason.NO_TASKS, "no instance is ready")
 
 
-def _unreachable(port: _Port, report: IngressReport) -> list[RouteFault]:
+def _list_unreachable_faults(port: _Port, report: IngressReport) -> list[RouteFault]:
     """Return the report's faults about ready tasks of this port, to which that host cannot connect."""
     return [fault for fault in report.faults.get(port.key, ()) if fault.task in port.ready]
 
 
-def _loopback_warning(host: str) -> AppWarning:
+def _make_loopback_warning(host: str) -> AppWarning:
     return AppWarning(
         code=WarningCode.LOOPBACK_ONLY,
         message=f"it listens only at a loopback address on {host}, so no other host can reach it there",
@@ -350,11 +350,11 @@ def _is_asked_for(app_routes: AppRoutes, route: IngressRoute) -> bool:
     return not any(name.startswith(prefixes) for name in labels)
 
 
-def _service_url(route: IngressRoute, report: IngressReport) -> str:
-    return f"{route.mode}://{host_text(report.address)}:{route.port}"
+def _format_service_url(route: IngressRoute, report: IngressReport) -> str:
+    return f"{route.mode}://{format_url_host(report.address)}:{route.port}"
 
 
-def _with(url: AppUrl, finding: _Finding) -> AppUrl:
+def _apply_finding(url: AppUrl, finding: _Finding) -> AppUrl:
     return _replace(
         url,
         state=finding.state,
@@ -365,7 +365,7 @@ def _with(url: AppUrl, finding: _Finding) -> AppUrl:
     )
 
 
-def _facts(report: IngressReport) -> IngressFacts:
+def _extract_facts(report: IngressReport) -> IngressFacts:
     return IngressFacts(
         public_groups=frozenset(report.groups),
         has_https=report.https_port is not None,

@@ -47,7 +47,7 @@ class Faults:
         self._faults: dict[str, _Fault] = {}
 
     @contextmanager
-    def contained(self, id: str, step: str) -> Iterator[None]:
+    def contain_errors(self, id: str, step: str) -> Iterator[None]:
         """Run a step for one item, and catch any exception: it ends only the step, and sets the item aside.
 
         `step` completes the message "Marathon cannot …", as in "launch it".
@@ -55,7 +55,7 @@ class Faults:
         try:
             yield
         except Exception as error:
-            self._note(id, step, error)
+            self._record_fault(id, step, error)
         else:
             if id in self._faults and self._faults[id].step == step:
                 del self._faults[id]
@@ -73,7 +73,7 @@ class Faults:
     def forget(self, id: str) -> None:
         self._faults.pop(id, None)
 
-    def _note(self, id: str, step: str, error: Exception) -> None:
+    def _record_fault(self, id: str, step: str, error: Exception) -> None:
         """Set the item aside, and log the reason unless it is the same as last time."""
         is_expected = isinstance(error, CannotLaunchError)
         cause = str(error) if is_expected else f"{type(error).__name__}: {error}"
@@ -100,18 +100,18 @@ class DefinitionReviews:
     def __init__(self) -> None:
         self._reviews: dict[str, DefinitionReview] = {}
 
-    def of(self, spec: RunSpec) -> DefinitionReview:
+    def review(self, spec: RunSpec) -> DefinitionReview:
         cached = self._reviews.get(spec.id)
         if cached is None or cached.configuration != config_version(spec):
             is_oversized = bool(excess(with_instances(spec, 1), ServerLimits()))
-            cached = self._reviews[spec.id] = DefinitionReview(config_version(spec), _defect(spec), is_oversized)
+            cached = self._reviews[spec.id] = DefinitionReview(config_version(spec), _find_defect(spec), is_oversized)
         return cached
 
     def forget(self, id: str) -> None:
         self._reviews.pop(id, None)
 
 
-def checked_launch_size(spec: RunSpec, secrets: SecretValues) -> int:
+def check_launch_size(spec: RunSpec, secrets: SecretValues) -> int:
     """Return roughly how many bytes one launch takes. Raise CannotLaunchError if that is too many."""
     size = definition_size(spec) + launch_bytes(spec, secrets)
     if size > _MOST_LAUNCH_BYTES:
@@ -119,7 +119,7 @@ def checked_launch_size(spec: RunSpec, secrets: SecretValues) -> int:
     return size
 
 
-def _defect(spec: RunSpec) -> str | None:
+def _find_defect(spec: RunSpec) -> str | None:
     """Return why the definition can never be launched, or None.
 
     The causes are a volume that no agent can create, and a constraint with an unusable regular expression.

@@ -54,14 +54,14 @@ class Spreading:
         self._waits: dict[str, Timer] = {}
         self._have_waited: set[str] = set()
 
-    def note(self, remaining: RemainingOffer) -> None:
+    def remember_offer(self, remaining: RemainingOffer) -> None:
         """Remember what is left of an offer."""
         self._seen.pop(remaining.agent.id, None)
         self._seen[remaining.agent.id] = _SeenOffer(remaining, self._clock.monotonic())
         if len(self._seen) > _MOST_OFFERS:
             del self._seen[next(iter(self._seen))]
 
-    def passes_up(self, app: RunSpec, remaining: RemainingOffer, placed: PlacedAgents) -> bool:
+    def should_pass_up(self, app: RunSpec, remaining: RemainingOffer, placed: PlacedAgents) -> bool:
         """Return whether a new instance should leave this offer and wait for a better one. If so, the wait begins."""
         if app.id in self._have_waited or not joins_occupied_group(app.constraints, remaining.agent, placed):
             return False
@@ -72,7 +72,7 @@ class Spreading:
             self._begin_wait(app.id)
         return True
 
-    def offers_answered(self, waiting: Collection[str]) -> None:
+    def on_offers_answered(self, waiting: Collection[str]) -> None:
         """Reset the search after a batch of offers, and end the waits of apps that have nothing left to launch.
 
         `waiting` has the ids of the apps that still have instances to launch.

@@ -301,10 +301,10 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
         if self.task:
             return self.task.id
         if isinstance(self.app, Pod):
-            return self.task_of(self.app.containers[0].name)
+            return self.make_container_task_id(self.app.containers[0].name)
         return f"{safe_id(self.app_id)}.{uuid.uuid5(_TASKS, f'{self.id}.{self.incarnation}')}"
 
-    def task_of(self, container: str) -> str:
+    def make_container_task_id(self, container: str) -> str:
         """Return the id of the task of one of a pod's containers in the current incarnation."""
         return f"{self.id}.{container}.{self.incarnation}"
 
@@ -314,7 +314,7 @@ def safe_id(app_id: str) -> str:
     return app_id.strip("/").replace("/", "_")
 
 
-def origin(task_id: str) -> tuple[str, str]:
+def derive_app_and_instance_id(task_id: str) -> tuple[str, str]:
     """Return the app id and the instance id of an unknown task, derived from its id as Marathon does it.
 
     The id of an app's task has the form `shop_db.UUID`. The task ids of pods, and of apps in earlier releases, begin

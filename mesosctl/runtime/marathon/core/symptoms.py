@@ -18,7 +18,7 @@ from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.obstacles import Obstacle
 from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks
 from mesosctl.runtime.marathon.core.structs import Condition, Deployment, Goal, Instance
-from mesosctl.runtime.marathon.core.task_info import run_by_agent
+from mesosctl.runtime.marathon.core.task_info import is_run_by_agent
 from mesosctl.shared.marathon_model import AppHealthCheck, Pod, RunSpec, config_version, seconds
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, FailingInstances, Symptom, SymptomKind
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
@@ -67,7 +67,7 @@ class Symptoms:
         """A cache of each deployment's standstill, valid for one second, because a thousand of its apps may ask."""
         self._standstills_at = 0
 
-    def of(
+    def measure(
         self, app: RunSpec, diagnosis: Diagnosis, obstacle: Obstacle | None, turn: AppTurn | None, *, connected: bool
     ) -> tuple[Symptom, ...]:
         """Return the symptoms of the app's current configuration.
@@ -81,26 +81,26 @@ class Symptoms:
 
         symptoms: list[Symptom] = []
         if diagnosis.failing and diagnosis.failing.current:
-            symptoms.append(_crashes(diagnosis.failing))
+            symptoms.append(_make_crash_symptom(diagnosis.failing))
         if not connected:
             # Without a master nothing can be placed, and the results of the agents' checks do not arrive.
             return tuple(symptoms)
 
         running = [
             instance
-            for instance in self._instances.of_app(app.id)
+            for instance in self._instances.list_by_app(app.id)
             if instance.condition is Condition.RUNNING
             and instance.goal is Goal.RUNNING
             and config_version(instance.app) == config_version(app)
         ]
-        symptoms += self._unproven_health(app, running, turn)
+        symptoms += self._measure_health(app, running, turn)
         if obstacle:
-            symptoms += self._placement(app, obstacle, turn)
-        if running and (url := unserved(diagnosis.urls)):
-            symptoms.append(self._not_served(app, url, running))
+            symptoms += self._measure_placement(app, obstacle, turn)
+        if running and (url := find_unserved_url(diagnosis.urls)):
+            symptoms.append(self._make_unserved_symptom(app, url, running))
         return tuple(symptoms)
 
-    def _unproven_health(self, app: RunSpec, running: Sequence[Instance], turn: AppTurn | None) -> Iterator[Symptom]:
+    def _measure_health(self, app: RunSpec, running: Sequence[Instance], turn: AppTurn | None) -> Iterator[Symptom]:
         """Yield a symptom if a running instance is not healthy yet, or no longer.
 
         It describes the instance that has been in that state the longest, and says how long the app may take to start.
@@ -109,10 +109,10 @@ class Symptoms:
         if not not_healthy:
             return
 
-        instance = max(not_healthy, key=self._seconds_unproven)
+        instance = max(not_healthy, key=self._measure_time_not_healthy)
         assert instance.agent
         # Do not count the time before this leader began, which has no earlier results, or before the deployment.
-        lasted = min(self._seconds_unproven(instance), self._clock.monotonic() - self._began)
+        lasted = min(self._measure_time_not_healthy(instance), self._clock.monotonic() - self._began)
         if turn:
             lasted = min(lasted, self._clock.now() - seconds(turn.deployment.version))
 
@@ -122,8 +122,8 @@ class Symptoms:
         if error := self._health.last_error(instance):
             reason += f": {error}"
 
-        checks = _health_checks(app)
-        start_seconds = max(map(_start_seconds, checks))
+        checks = _list_health_checks(app)
+        start_seconds = max(map(_compute_start_allowance, checks))
         if not has_failed:
             # A program that has not opened its port is probably still starting, so it gets its whole grace period.
             grace = max(check.gracePeriodSeconds for check in checks)
@@ -132,16 +132,16 @@ class Symptoms:
         yield Symptom(
             kind=SymptomKind.HEALTH_CHECK,
             reason=reason,
-            seconds=_rounded(lasted),
+            seconds=_round_seconds(lasted),
             start_seconds=start_seconds,
             interval_seconds=max(check.intervalSeconds for check in checks),
             task_id=instance.id if isinstance(app, Pod) else instance.task_id,
             host=instance.agent.host,
             agent_id=instance.agent.id,
-            fix=_health_fix(checks),
+            fix=_suggest_health_fix(checks),
         )
 
-    def _seconds_unproven(self, instance: Instance) -> float:
+    def _measure_time_not_healthy(self, instance: Instance) -> float:
         """Return the seconds since the instance began to run or, if it was healthy once, began to fail its checks."""
         now = self._clock.now()
         relapses = [
@@ -151,25 +151,25 @@ class Symptoms:
         ]
         return max(relapses, default=now - instance.since)
 
-    def _placement(self, app: RunSpec, obstacle: Obstacle, turn: AppTurn | None) -> Iterator[Symptom]:
+    def _measure_placement(self, app: RunSpec, obstacle: Obstacle, turn: AppTurn | None) -> Iterator[Symptom]:
         """Yield a symptom for instances that cannot be placed, unless the app or its deployment is making progress."""
-        lasted = self._standstill(app.id)
+        lasted = self._measure_standstill(app.id)
         if turn and lasted:
-            lasted = min(lasted, self._deployment_standstill(turn.deployment))
+            lasted = min(lasted, self._measure_deployment_standstill(turn.deployment))
         if lasted:
-            fix = _placement_fix(app, obstacle)
-            yield Symptom(kind=SymptomKind.PLACEMENT, reason=obstacle.message, seconds=_rounded(lasted), fix=fix)
+            fix = _suggest_placement_fix(app, obstacle)
+            yield Symptom(kind=SymptomKind.PLACEMENT, reason=obstacle.message, seconds=_round_seconds(lasted), fix=fix)
 
-    def _standstill(self, app_id: str) -> float:
+    def _measure_standstill(self, app_id: str) -> float:
         """Return for how long none of the app's instances has changed, or 0 while one is starting or stopping.
 
         Such an instance may make room, or allow the deployment to go on to the next one.
         """
-        if any(map(self._is_moving, self._instances.of_app(app_id))):
+        if any(map(self._is_in_transition, self._instances.list_by_app(app_id))):
             return 0.0
         return self._instances.seconds_unchanged(app_id)
 
-    def _is_moving(self, instance: Instance) -> bool:
+    def _is_in_transition(self, instance: Instance) -> bool:
         """Return whether the instance is starting, stopping, waiting to become ready, or held for a limited time."""
         if instance.hold and instance.hold.seconds is not None:
             # A client is copying its volumes, and the hold ends when that client does.
@@ -181,24 +181,24 @@ class Symptoms:
         is_up_to_date = config_version(instance.app) == config_version(self._definition(instance))
         return is_up_to_date and not self._ready(instance)
 
-    def _deployment_standstill(self, deployment: Deployment) -> float:
+    def _measure_deployment_standstill(self, deployment: Deployment) -> float:
         """Return for how long none of the deployment's apps has changed, but at most the deployment's age."""
         second = math.floor(self._clock.monotonic())
         if second != self._standstills_at:
             self._standstills, self._standstills_at = {}, second
         if deployment.id not in self._standstills:
             age = max(0.0, self._clock.now() - seconds(deployment.version))
-            self._standstills[deployment.id] = min(age, *map(self._standstill, deployment.affected))
+            self._standstills[deployment.id] = min(age, *map(self._measure_standstill, deployment.affected))
         return self._standstills[deployment.id]
 
-    def _not_served(self, app: RunSpec, url: AppUrl, running: Sequence[Instance]) -> Symptom:
+    def _make_unserved_symptom(self, app: RunSpec, url: AppUrl, running: Sequence[Instance]) -> Symptom:
         """Return the symptom for a URL that is not served although instances are running.
 
         If the ingress cannot connect to the tasks, the symptom points to the oldest of them.
         """
         oldest = min(running, key=lambda instance: instance.since)
         assert oldest.agent
-        lasted = _rounded(min(url.seconds, self._clock.now() - oldest.since))
+        lasted = _round_seconds(min(url.seconds, self._clock.now() - oldest.since))
         reason, fix = describe_unserved(url), _FIXES.get(url.reason, "")
 
         if url.reason != UrlReason.TASKS_UNREACHABLE:
@@ -215,7 +215,7 @@ class Symptoms:
         )
 
 
-def unserved(urls: Sequence[AppUrl]) -> AppUrl | None:
+def find_unserved_url(urls: Sequence[AppUrl]) -> AppUrl | None:
     """Return the first required URL that is not served, for a reason other than the app having no ready task."""
     for url in urls:
         if url.required and url.state == UrlState.NOT_SERVED and url.reason != UrlReason.NO_TASKS:
@@ -227,7 +227,7 @@ def describe_unserved(url: AppUrl) -> str:
     return f"{url.url}: {url.message}" if url.url else url.message
 
 
-def _crashes(failing: FailingInstances) -> Symptom:
+def _make_crash_symptom(failing: FailingInstances) -> Symptom:
     return Symptom(
         kind=SymptomKind.CRASHES,
         reason=failing.reason,
@@ -237,11 +237,11 @@ def _crashes(failing: FailingInstances) -> Symptom:
         task_id=failing.task_id,
         host=failing.host,
         agent_id=failing.agent_id,
-        fix=_crash_fix(failing),
+        fix=_suggest_crash_fix(failing),
     )
 
 
-def _crash_fix(failing: FailingInstances) -> str:
+def _suggest_crash_fix(failing: FailingInstances) -> str:
     if failing.out_of_memory:
         return "raise mem, or make the app use less"
     if failing.exit_status == 0:
@@ -249,7 +249,7 @@ def _crash_fix(failing: FailingInstances) -> str:
     return ""
 
 
-def _placement_fix(app: RunSpec, obstacle: Obstacle) -> str:
+def _suggest_placement_fix(app: RunSpec, obstacle: Obstacle) -> str:
     if obstacle.fix:
         return obstacle.fix
     if obstacle.cause == "resources":
@@ -259,7 +259,7 @@ def _placement_fix(app: RunSpec, obstacle: Obstacle) -> str:
     return ""
 
 
-def _health_fix(checks: Sequence[AppHealthCheck | PodHealthCheck]) -> str:
+def _suggest_health_fix(checks: Sequence[AppHealthCheck | PodHealthCheck]) -> str:
     if any(isinstance(check, AppHealthCheck) and check.protocol != "COMMAND" for check in checks):
         advice = f"the app must answer on all addresses, at the port of its definition; {_SLOW_START}"
         return f"{advice}; {_PUBLIC_NAME}" if any(map(_sends_address, checks)) else advice
@@ -271,22 +271,22 @@ def _sends_address(check: AppHealthCheck | PodHealthCheck) -> bool:
     return isinstance(check, AppHealthCheck) and "HTTP" in check.protocol and check.host is None
 
 
-def _health_checks(app: RunSpec) -> Sequence[AppHealthCheck | PodHealthCheck]:
+def _list_health_checks(app: RunSpec) -> Sequence[AppHealthCheck | PodHealthCheck]:
     if isinstance(app, Pod):
         return [container.healthCheck for container in app.containers if container.healthCheck]
     return app.healthChecks
 
 
-def _start_seconds(check: AppHealthCheck | PodHealthCheck) -> float:
+def _compute_start_allowance(check: AppHealthCheck | PodHealthCheck) -> float:
     """Return how long the check allows an app to start: the longer of its delay and its grace period.
 
     The default grace period of five minutes says nothing about the app, so it does not count.
     """
-    is_delayed = isinstance(check, PodHealthCheck) or run_by_agent(check)
+    is_delayed = isinstance(check, PodHealthCheck) or is_run_by_agent(check)
     delay = check.delaySeconds if is_delayed else 0
     grace = 0 if check.gracePeriodSeconds == _DEFAULT_GRACE else check.gracePeriodSeconds
     return max(delay, grace)
 
 
-def _rounded(elapsed: float) -> float:
+def _round_seconds(elapsed: float) -> float:
     return max(0.0, round(elapsed, 1))

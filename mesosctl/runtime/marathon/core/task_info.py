@@ -16,7 +16,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.container_rights import STAY_UNPRIVILEGED, never_root
+from mesosctl.runtime.container_rights import STAY_UNPRIVILEGED, make_never_root_parameters
 from mesosctl.runtime.marathon.core.offer_matching import Match
 from mesosctl.runtime.marathon.core.secrets import NO_SECRETS, SecretValues
 from mesosctl.runtime.marathon.options import Options
@@ -81,7 +81,7 @@ _BY_AGENT = {
 """The protocols of the health checks that agents run, each with its type in Mesos."""
 
 
-def task_info(
+def make_task_info(
     app: App,
     task_id: str,
     match: Match,
@@ -94,37 +94,37 @@ def task_info(
     `secrets` comes from `SecretStore.resolve`. If the app has a custom executor, the command and the container go to
     that executor instead of the task.
     """
-    plain_variables = environment(app, task_id, match.agent.host, match.ports, options.env_vars_prefix)
-    variables = environment_of({**plain_variables, **app.env}, secrets)
+    plain_variables = make_task_variables(app, task_id, match.agent.host, match.ports, options.env_vars_prefix)
+    variables = make_environment({**plain_variables, **app.env}, secrets)
     account = options.task_users.default(app.id)
-    command = _command(app, variables, _user(app, account))
-    container = _container(app, match.ports, secrets, _confinement(app, account))
+    command = _make_command(app, variables, _choose_user(app, account))
+    container = _make_container_info(app, match.ports, secrets, _make_confinement_parameters(app, account))
     if container and container_hostname:
         container = replace(container, hostname=container_hostname)
 
     # A Mesos task can have only one health check.
-    health_check = next(filter(run_by_agent, app.healthChecks), None)
+    health_check = next(filter(is_run_by_agent, app.healthChecks), None)
     executor = app.executor or options.executor
     has_custom_executor = executor not in _COMMAND_EXECUTORS
     return TaskInfo(
-        name=hostname(app.id),
+        name=to_dotted_name(app.id),
         task_id=TaskID(task_id),
         agent_id=AgentID(match.agent.id),
         resources=(*match.resources, *match.volumes),
-        executor=_executor(executor, app, task_id, command, container) if has_custom_executor else None,
+        executor=_make_custom_executor(executor, app, task_id, command, container) if has_custom_executor else None,
         command=None if has_custom_executor else command,
         container=None if has_custom_executor else container,
-        health_check=_agent_health_check(app, health_check, match.ports) if health_check else None,
-        check=_agent_check(app, match.ports),
-        kill_policy=kill_policy(app),
+        health_check=_make_agent_health_check(app, health_check, match.ports) if health_check else None,
+        check=_make_agent_check(app, match.ports),
+        kill_policy=make_kill_policy(app),
         data=app.cmd.encode() if has_custom_executor and app.cmd else None,
-        labels=labels_of(app.labels | (check_labels(health_check.host) if health_check else {})),
-        discovery=_discovery(app, match.ports),
-        limits=limits_of(app.resourceLimits),
+        labels=make_labels(app.labels | (make_check_labels(health_check.host) if health_check else {})),
+        discovery=_make_discovery_info(app, match.ports),
+        limits=make_limits(app.resourceLimits),
     )
 
 
-def _user(app: App, account: str | None) -> str | None:
+def _choose_user(app: App, account: str | None) -> str | None:
     """Return the user that the task runs as, or None to leave that to Mesos or to the image.
 
     `account` is the account on the host that the app uses by default.
@@ -135,18 +135,18 @@ def _user(app: App, account: str | None) -> str | None:
     return app.user or (None if in_docker else account)
 
 
-def _confinement(app: App, account: str | None) -> tuple[Parameter, ...]:
+def _make_confinement_parameters(app: App, account: str | None) -> tuple[Parameter, ...]:
     """Return the Docker parameters that keep a task from becoming root, if the app must never be root.
 
     If the app runs as its own account on the host, the image is not consulted about that user.
     """
     if not app.is_never_root:
         return ()
-    parameters = [STAY_UNPRIVILEGED] if app.user == _user(app, account) else never_root(app.user)
+    parameters = [STAY_UNPRIVILEGED] if app.user == _choose_user(app, account) else make_never_root_parameters(app.user)
     return tuple(Parameter(key, value) for key, value in parameters)
 
 
-def limits_of(limits: ResourceLimits | None) -> dict[str, Value.Scalar]:
+def make_limits(limits: ResourceLimits | None) -> dict[str, Value.Scalar]:
     """Return an app's `resourceLimits` in Mesos' form, in which "unlimited" is infinity."""
     amounts = {"cpus": limits.cpus, "mem": limits.mem} if limits else {}
     return {
@@ -156,18 +156,18 @@ def limits_of(limits: ResourceLimits | None) -> dict[str, Value.Scalar]:
     }
 
 
-def hostname(app_id: str) -> str:
+def to_dotted_name(app_id: str) -> str:
     """Return an app's id in the form of a DNS name: `/shop/db` becomes `db.shop`."""
     return ".".join(reversed(app_id.strip("/").split("/")))
 
 
-def kill_policy(app: App) -> KillPolicy | None:
+def make_kill_policy(app: App) -> KillPolicy | None:
     if app.taskKillGracePeriodSeconds is None:
         return None
     return KillPolicy(DurationInfo(app.taskKillGracePeriodSeconds * 10**9))
 
 
-def environment_of(variables: Mapping[str, str | EnvSecret], secrets: SecretValues) -> Environment:
+def make_environment(variables: Mapping[str, str | EnvSecret], secrets: SecretValues) -> Environment:
     """Return the variables in Mesos' form, with secrets filled in. One whose secret is missing is left out."""
     return Environment(
         tuple(
@@ -180,12 +180,12 @@ def environment_of(variables: Mapping[str, str | EnvSecret], secrets: SecretValu
     )
 
 
-def secret_volume(path: str, secret: Secret) -> Volume:
+def make_secret_volume(path: str, secret: Secret) -> Volume:
     source = Volume.Source(type=Volume.Source.Type.SECRET, secret=secret)
     return Volume(mode=Volume.Mode.RO, container_path=path, source=source)
 
 
-def _command(app: App, variables: Environment, user: str | None) -> CommandInfo:
+def _make_command(app: App, variables: Environment, user: str | None) -> CommandInfo:
     """Return the task's command: `cmd` for a shell, or else `args`.
 
     Without an image, the first of `args` is the program. With one, `args` go to the image's entrypoint.
@@ -196,7 +196,7 @@ def _command(app: App, variables: Environment, user: str | None) -> CommandInfo:
     if value is None and arguments and not with_image:
         value = arguments[0]
     return CommandInfo(
-        uris=uris(app.fetch),
+        uris=make_uris(app.fetch),
         environment=variables,
         shell=app.cmd is not None,
         value=value,
@@ -205,7 +205,7 @@ def _command(app: App, variables: Environment, user: str | None) -> CommandInfo:
     )
 
 
-def uris(items: Sequence[Fetch]) -> tuple[CommandInfo.URI, ...]:
+def make_uris(items: Sequence[Fetch]) -> tuple[CommandInfo.URI, ...]:
     """Return the files that the agent fetches into the sandbox."""
     return tuple(
         CommandInfo.URI(
@@ -219,7 +219,7 @@ def uris(items: Sequence[Fetch]) -> tuple[CommandInfo.URI, ...]:
     )
 
 
-def _executor(
+def _make_custom_executor(
     executor: str, app: App, task_id: str, command: CommandInfo, container: ContainerInfo | None
 ) -> ExecutorInfo:
     """Return a custom executor: a program that is started with the app's command as its arguments."""
@@ -233,7 +233,7 @@ def _executor(
     )
 
 
-def _container(
+def _make_container_info(
     app: App, ports: Sequence[int | None], secrets: SecretValues, confinement: Sequence[Parameter]
 ) -> ContainerInfo | None:
     """Return the task's container, for Docker or for the Mesos containerizer, or None if it needs none.
@@ -243,7 +243,7 @@ def _container(
     networks = tuple(
         NetworkInfo(
             name=network.name or (DEFAULT_BRIDGE if network.mode == "container/bridge" else None),
-            labels=labels_of(network.labels),
+            labels=make_labels(network.labels),
         )
         for network in app.networks
         if network.mode != "host"
@@ -253,12 +253,12 @@ def _container(
 
     container = app.container
     tty = TTYInfo() if app.tty else None
-    volumes = tuple(_volumes(app.volumes, secrets))
+    volumes = tuple(_make_volumes(app.volumes, secrets))
     if container and container.type == "DOCKER" and container.docker:
         return ContainerInfo(
             type=ContainerInfo.Type.DOCKER,
             volumes=volumes,
-            docker=_docker_info(app, container.docker, ports, confinement),
+            docker=_make_docker_info(app, container.docker, ports, confinement),
             network_infos=networks if app.network == "container" else (),
             tty_info=tty,
         )
@@ -266,12 +266,12 @@ def _container(
     # The Mesos containerizer takes the port mappings as a part of the first network.
     mappings = tuple(
         NetworkInfo.PortMapping(host_port=host_port, container_port=container_port, protocol=protocol)
-        for host_port, container_port, protocol in _mappings(app, ports)
+        for host_port, container_port, protocol in _list_port_mappings(app, ports)
     )
     if networks and mappings:
         first = networks[0]
         networks = (NetworkInfo(name=first.name, labels=first.labels, port_mappings=mappings), *networks[1:])
-    image = _image(app)
+    image = _make_image(app)
     return ContainerInfo(
         type=ContainerInfo.Type.MESOS,
         volumes=volumes,
@@ -281,13 +281,15 @@ def _container(
     )
 
 
-def _docker_info(app: App, docker: Docker, ports: Sequence[int | None], confinement: Sequence[Parameter]) -> DockerInfo:
+def _make_docker_info(
+    app: App, docker: Docker, ports: Sequence[int | None], confinement: Sequence[Parameter]
+) -> DockerInfo:
     return DockerInfo(
         image=docker.image,
         network=_DockerNetwork[app.network],
         port_mappings=tuple(
             DockerInfo.PortMapping(host_port=host_port, container_port=container_port, protocol=protocol)
-            for host_port, container_port, protocol in _mappings(app, ports)
+            for host_port, container_port, protocol in _list_port_mappings(app, ports)
         ),
         privileged=docker.privileged,
         parameters=(*(Parameter(parameter.key, parameter.value) for parameter in docker.parameters), *confinement),
@@ -295,7 +297,7 @@ def _docker_info(app: App, docker: Docker, ports: Sequence[int | None], confinem
     )
 
 
-def _image(app: App) -> Image | None:
+def _make_image(app: App) -> Image | None:
     """Return the app's image for the Mesos containerizer, or None if it has none."""
     container = app.container
     if container and container.docker:
@@ -305,13 +307,13 @@ def _image(app: App) -> Image | None:
         appc = container.appc
         return Image(
             type=Image.Type.APPC,
-            appc=Image.Appc(name=appc.image, id=appc.id, labels=labels_of(appc.labels)),
+            appc=Image.Appc(name=appc.image, id=appc.id, labels=make_labels(appc.labels)),
             cached=not appc.forcePullImage,
         )
     return None
 
 
-def _mappings(app: App, ports: Sequence[int | None]) -> Iterator[tuple[int, int, str]]:
+def _list_port_mappings(app: App, ports: Sequence[int | None]) -> Iterator[tuple[int, int, str]]:
     """Yield the host port, the container port and the protocol of each port mapping that has a host port."""
     for mapping, host_port in zip(app.ports, ports, strict=True):
         if isinstance(mapping, PortMapping) and host_port is not None:
@@ -319,7 +321,7 @@ def _mappings(app: App, ports: Sequence[int | None]) -> Iterator[tuple[int, int,
                 yield host_port, mapping.containerPort or host_port, protocol
 
 
-def _volumes(volumes: Sequence[AppVolume], secrets: SecretValues) -> Iterator[Volume]:
+def _make_volumes(volumes: Sequence[AppVolume], secrets: SecretValues) -> Iterator[Volume]:
     """Yield the app's secret files, host volumes and external volumes.
 
     Persistent volumes are not included, because they are part of the task's resources.
@@ -327,7 +329,7 @@ def _volumes(volumes: Sequence[AppVolume], secrets: SecretValues) -> Iterator[Vo
     for volume in volumes:
         mode = Volume.Mode[volume.mode]
         if volume.secret is not None and volume.secret in secrets:
-            yield secret_volume(volume.containerPath, secrets[volume.secret])
+            yield make_secret_volume(volume.containerPath, secrets[volume.secret])
         elif volume.hostPath is not None:
             yield Volume(mode=mode, container_path=volume.containerPath, host_path=volume.hostPath)
         elif volume.external and volume.external.name:
@@ -340,7 +342,7 @@ def _volumes(volumes: Sequence[AppVolume], secrets: SecretValues) -> Iterator[Vo
             yield Volume(mode=mode, container_path=volume.containerPath, source=source)
 
 
-def _discovery(app: App, ports: Sequence[int | None]) -> DiscoveryInfo:
+def _make_discovery_info(app: App, ports: Sequence[int | None]) -> DiscoveryInfo:
     """Return the app's ports for service discovery: for each, its host port, or else its container port."""
     discovered = []
     for definition, host_port in zip(app.ports, ports, strict=True):
@@ -355,34 +357,36 @@ def _discovery(app: App, ports: Sequence[int | None]) -> DiscoveryInfo:
                     number=host_port if host_port is not None else container_port,
                     name=definition.name,
                     protocol=protocol,
-                    labels=labels_of({**definition.labels, **scope}),
+                    labels=make_labels({**definition.labels, **scope}),
                 )
             )
 
     return DiscoveryInfo(
-        visibility=DiscoveryInfo.Visibility.FRAMEWORK, name=hostname(app.id), ports=Ports(tuple(discovered))
+        visibility=DiscoveryInfo.Visibility.FRAMEWORK, name=to_dotted_name(app.id), ports=Ports(tuple(discovered))
     )
 
 
-def labels_of(labels: dict[str, str]) -> Labels | None:
+def make_labels(labels: dict[str, str]) -> Labels | None:
     return Labels(tuple(Label(key, value) for key, value in labels.items())) if labels else None
 
 
-def environment(app: App, task_id: str, host: str, ports: Sequence[int | None], prefix: str = "") -> dict[str, str]:
+def make_task_variables(
+    app: App, task_id: str, host: str, ports: Sequence[int | None], prefix: str = ""
+) -> dict[str, str]:
     """Return a task's environment variables, except those that hold secrets.
 
     The app's own variables override Marathon's. `prefix` is put before the names of the variables about ports.
     """
     return {
-        **_of_app(app),
-        **_of_ports(app, ports, prefix),
+        **_make_app_variables(app),
+        **_make_port_variables(app, ports, prefix),
         "HOST": host,
         "MESOS_TASK_ID": task_id,
         **{name: value for name, value in app.env.items() if not isinstance(value, EnvSecret)},
     }
 
 
-def _of_app(app: App) -> dict[str, str]:
+def _make_app_variables(app: App) -> dict[str, str]:
     variables = {
         "MARATHON_APP_ID": app.id,
         "MARATHON_APP_VERSION": app.version,
@@ -393,18 +397,20 @@ def _of_app(app: App) -> dict[str, str]:
     }
     if app.container and app.container.docker:
         variables["MARATHON_APP_DOCKER_IMAGE"] = app.container.docker.image
-    return {**variables, **label_variables(app.labels)}
+    return {**variables, **make_label_variables(app.labels)}
 
 
-def label_variables(labels: Mapping[str, str]) -> dict[str, str]:
+def make_label_variables(labels: Mapping[str, str]) -> dict[str, str]:
     """Return a variable for each label, and `MARATHON_APP_LABELS`, which lists their names."""
     shown = {
-        _sanitised(name): value for name, value in labels.items() if len(name) <= _LONGEST and len(value) <= _LONGEST
+        _to_variable_name(name): value
+        for name, value in labels.items()
+        if len(name) <= _LONGEST and len(value) <= _LONGEST
     }
     return {"MARATHON_APP_LABELS": " ".join(shown), **{f"MARATHON_APP_LABEL_{name}": shown[name] for name in shown}}
 
 
-def _of_ports(app: App, ports: Sequence[int | None], prefix: str) -> dict[str, str]:
+def _make_port_variables(app: App, ports: Sequence[int | None], prefix: str) -> dict[str, str]:
     """Return the variables `PORT0`, `PORT1` and so on, `PORT_<number>`, `PORT_<NAME>`, `PORT` and `PORTS`.
 
     Each port's value is its host port or, if it has none, its port inside the container.
@@ -422,7 +428,7 @@ def _of_ports(app: App, ports: Sequence[int | None], prefix: str) -> dict[str, s
             assigned.append(port_number)
         variables[f"PORT{index}"] = variables[f"PORT_{declared_port or port_number}"] = str(port_number)
         if definition.name:
-            variables[f"PORT_{_sanitised(definition.name)}"] = str(port_number)
+            variables[f"PORT_{_to_variable_name(definition.name)}"] = str(port_number)
 
     if assigned:
         variables["PORT"] = str(assigned[0])
@@ -430,24 +436,24 @@ def _of_ports(app: App, ports: Sequence[int | None], prefix: str) -> dict[str, s
     return {prefix + name: value for name, value in variables.items()}
 
 
-def _sanitised(name: str) -> str:
+def _to_variable_name(name: str) -> str:
     return re.sub(r"[^a-zA-Z0-9_]+", "_", name).upper()
 
 
-def run_by_agent(check: AppHealthCheck) -> bool:
+def is_run_by_agent(check: AppHealthCheck) -> bool:
     """Return whether agents run this kind of health check. Marathon runs the other kinds itself."""
     return check.protocol in _BY_AGENT
 
 
-def check_labels(host: str | None) -> dict[str, str]:
+def make_check_labels(host: str | None) -> dict[str, str]:
     """Return the labels for a task whose agent runs a health check. `host` is the host name that it sends."""
     return {CHECK_REPORTS_EARLY: "true"} | ({CHECK_HOST: host} if host else {})
 
 
-def _agent_health_check(app: App, check: AppHealthCheck, ports: Sequence[int | None]) -> _Mesos:
+def _make_agent_health_check(app: App, check: AppHealthCheck, ports: Sequence[int | None]) -> _Mesos:
     """Translate one of the app's health checks into the one that its agent runs."""
     kind = _BY_AGENT[check.protocol]
-    port = _check_port(app, check, ports)
+    port = _find_check_port(app, check, ports)
     protocol = NetworkInfo.Protocol[check.ipProtocol]
 
     http = tcp = None
@@ -470,7 +476,7 @@ def _agent_health_check(app: App, check: AppHealthCheck, ports: Sequence[int | N
     )
 
 
-def _agent_check(app: App, ports: Sequence[int | None]) -> _Check | None:
+def _make_agent_check(app: App, ports: Sequence[int | None]) -> _Check | None:
     """Translate the app's `check`, if it has one. The agent adds its result to every status update."""
     check = app.check
     if check is None:
@@ -478,12 +484,12 @@ def _agent_check(app: App, ports: Sequence[int | None]) -> _Check | None:
 
     kind, command, http, tcp = _Check.Type.TCP, None, None, None
     if check.exec is not None:
-        kind, command = _Check.Type.COMMAND, _Check.Command(command_info(check.exec.command))
+        kind, command = _Check.Type.COMMAND, _Check.Command(make_command_info(check.exec.command))
     elif check.http is not None:
         kind = _Check.Type.HTTP
-        http = _Check.Http(_check_port(app, check.http, ports), check.http.path or "/")
+        http = _Check.Http(_find_check_port(app, check.http, ports), check.http.path or "/")
     elif check.tcp is not None:
-        tcp = _Check.Tcp(_check_port(app, check.tcp, ports))
+        tcp = _Check.Tcp(_find_check_port(app, check.tcp, ports))
 
     return _Check(
         type=kind,
@@ -496,18 +502,18 @@ def _agent_check(app: App, ports: Sequence[int | None]) -> _Check | None:
     )
 
 
-def command_info(command: ShellCommand) -> CommandInfo:
+def make_command_info(command: ShellCommand) -> CommandInfo:
     words = command.argv or ()
     for_shell = command.shell is not None
     return CommandInfo(shell=for_shell, value=command.shell if for_shell else words[0], arguments=words)
 
 
-def _check_port(app: App, check: AppHealthCheck | HttpCheck | TcpCheck, ports: Sequence[int | None]) -> int:
+def _find_check_port(app: App, check: AppHealthCheck | HttpCheck | TcpCheck, ports: Sequence[int | None]) -> int:
     """Return the port that the agent checks, as seen from inside the container's network."""
-    return check.port if check.port is not None else _port_in_container(app, check.portIndex or 0, ports)
+    return check.port if check.port is not None else _find_port_in_container(app, check.portIndex or 0, ports)
 
 
-def _port_in_container(app: App, index: int, ports: Sequence[int | None]) -> int:
+def _find_port_in_container(app: App, index: int, ports: Sequence[int | None]) -> int:
     """Return the container port of the app's port with this index, or else its host port, or else 0."""
     if index >= len(ports):
         return 0

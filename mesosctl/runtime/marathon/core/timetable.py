@@ -22,7 +22,7 @@ _MOST_PERIODS = 8
 _MOST_MISSED = 10
 
 
-def upcoming(schedule: JobSchedule, state: JobState) -> float:
+def find_next_time(schedule: JobSchedule, state: JobState) -> float:
     """Return the next planned time that has not been used yet."""
     at = cron.next_time(schedule, state.planned_until)
     for first, last in state.spent:
@@ -31,14 +31,14 @@ def upcoming(schedule: JobSchedule, state: JobState) -> float:
     return at
 
 
-def take_due(schedule: JobSchedule, state: JobState, now: float) -> tuple[JobState, float | None]:
+def take_due_time(schedule: JobSchedule, state: JobState, now: float) -> tuple[JobState, float | None]:
     """Advance the schedule to `now`, and return the new state and the planned time to start a run for, or None.
 
     Only the latest due time can get a run, and only within its starting deadline and if the concurrency policy allows.
     All other due times are recorded as missed.
     """
     passed = takewhile(lambda at: at > state.planned_until, cron.times_until(schedule, now))
-    candidates = {*islice(passed, _MOST_COUNTED), upcoming(schedule, state)}
+    candidates = {*islice(passed, _MOST_COUNTED), find_next_time(schedule, state)}
     due = sorted(at for at in candidates if at <= now and not any(first <= at <= last for first, last in state.spent))
 
     state = replace(state, planned_until=now)
@@ -48,7 +48,7 @@ def take_due(schedule: JobSchedule, state: JobState, now: float) -> tuple[JobSta
     if planned is None:
         return state, None
 
-    state = replace(state, spent=_with_time(state.spent, planned))
+    state = replace(state, spent=_add_spent_time(state.spent, planned))
     if state.active and schedule.concurrencyPolicy == "FORBID":
         return with_missed(state, planned, "the previous run was still active"), None
     return state, planned
@@ -60,7 +60,7 @@ def with_missed(state: JobState, planned_at: float, reason: str, count: int = 1)
     return replace(state, missed=missed, missed_count=state.missed_count + count)
 
 
-def _with_time(periods: tuple[tuple[float, float], ...], at: float) -> tuple[tuple[float, float], ...]:
+def _add_spent_time(periods: tuple[tuple[float, float], ...], at: float) -> tuple[tuple[float, float], ...]:
     """Return the periods with one more used time.
 
     If there are then too many, the two closest periods are merged. In this way the large gap left by a jump of the

@@ -45,8 +45,15 @@ from mesosctl.runtime.marathon.core.structs import (
 )
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.jobs import JobArchive
-from mesosctl.runtime.marathon.store.records import GroupNode, StoredDeployment, StoredInstance, TreeChange, read, write
-from mesosctl.runtime.marathon.store.trees import Tables, assemble, combined, difference
+from mesosctl.runtime.marathon.store.records import (
+    GroupNode,
+    StoredDeployment,
+    StoredInstance,
+    TreeChange,
+    decode_value,
+    encode_value,
+)
+from mesosctl.runtime.marathon.store.trees import Tables, assemble_tree, diff_trees, merge_changes
 from mesosctl.shared.marathon_model import App, Group, ModelError, Pod, RunSpec
 from mesosctl.shared.marathon_model.group import find_group
 
@@ -107,7 +114,7 @@ class Archive:
 
         for key, value in values.items():
             try:
-                self._load(key, value)
+                self._load_record(key, value)
             except (msgspec.MsgspecError, zlib.error, ModelError) as error:
                 if not key.startswith(_DISPENSABLE):
                     raise
@@ -118,19 +125,19 @@ class Archive:
         for versions in self._versions.values():
             versions.sort()
         for change in self._changes.values():
-            self._uses.update(_mentioned(change))
+            self._uses.update(_list_definition_keys(change))
         self._uses.update(_instance_key(instance) for instance in self._instances.values())
 
     # Writing.
 
-    def subscribed(self, framework_id: str | None) -> Values:
+    def set_framework_id(self, framework_id: str | None) -> Values:
         """Set Marathon's framework id, or delete it if it is None."""
         self.framework_id = framework_id
-        return {records.FRAMEWORK: None if framework_id is None else write(framework_id)}
+        return {records.FRAMEWORK: None if framework_id is None else encode_value(framework_id)}
 
-    def subscribers_are(self, urls: list[str]) -> Values:
+    def set_subscribers(self, urls: list[str]) -> Values:
         self.subscribers = urls
-        return {records.SUBSCRIBERS: write(urls)}
+        return {records.SUBSCRIBERS: encode_value(urls)}
 
     def record(self, changes: Sequence[StateChange]) -> Values:
         """Apply these changes to the archive, and return the values that must be written for them."""
@@ -139,24 +146,24 @@ class Archive:
         for change in changes:
             match change:
                 case RootChanged(old, new):
-                    self._root_changed(old, new, values)
+                    self._record_root_change(old, new, values)
                 case InstanceChanged(instance):
-                    self._instance_changed(instance, values)
+                    self._record_instance(instance, values)
                 case InstanceRemoved(id):
-                    self._instance_removed(id, values)
+                    self._record_instance_removal(id, values)
                 case DeploymentAdded(deployment):
-                    stored = records.stored_deployment(deployment)
+                    stored = records.to_stored_deployment(deployment)
                     self._deployments[deployment.id] = stored
-                    values[f"{records.DEPLOYMENT}{deployment.id}"] = write(stored)
+                    values[f"{records.DEPLOYMENT}{deployment.id}"] = encode_value(stored)
                 case DeploymentRemoved(id):
                     if self._deployments.pop(id, None):
                         values[f"{records.DEPLOYMENT}{id}"] = None
                 case LastFailureChanged(app_id, failure):
-                    self._last_failure_changed(app_id, failure, values)
+                    self._record_last_failure(app_id, failure, values)
                 case HistoryChanged(app_id, history):
-                    self._history_changed(app_id, history, values)
+                    self._record_history(app_id, history, values)
                 case SecretChanged(name, sealed):
-                    self._secret_changed(name, sealed, values)
+                    self._record_secret(name, sealed, values)
                 case JobChanged() | JobStateChanged() | JobsCurrent():
                     values |= self._jobs.record(change)
 
@@ -170,15 +177,15 @@ class Archive:
         A deployment is left out if one of its two trees can no longer be rebuilt.
         """
         decoded: Known = {}
-        root = self._tree(self._current, decoded)
+        root = self._build_tree(self._current, decoded)
         trees = {root.version: root}
 
         deployments = []
         for id, stored in self._deployments.items():
             for version in (stored.original, stored.target):
-                tables = None if version in trees else self._tables_at(version)
+                tables = None if version in trees else self._rebuild_tables(version)
                 if tables is not None:
-                    trees[version] = self._tree(tables, decoded)
+                    trees[version] = self._build_tree(tables, decoded)
             if stored.original in trees and stored.target in trees:
                 deployments.append(
                     Deployment(
@@ -194,7 +201,7 @@ class Archive:
         instances = [
             Instance(
                 id=id,
-                app=self._spec(stored, decoded),
+                app=self._read_instance_definition(stored, decoded),
                 since=stored.since,
                 condition=stored.condition,
                 goal=stored.goal,
@@ -221,7 +228,7 @@ class Archive:
 
     def app_at(self, id: str, version: str) -> App | None:
         key = records.definition_key(records.APP, id, version)
-        return self._definition(key, App, {}) if key in self._definitions else None
+        return self._read_definition(key, App, {}) if key in self._definitions else None
 
     def pod_versions(self, id: str) -> list[str]:
         """Return the stored versions of a pod, newest first."""
@@ -229,11 +236,11 @@ class Archive:
 
     def pod_at(self, id: str, version: str) -> Pod | None:
         key = records.definition_key(records.POD, id, version)
-        return self._definition(key, Pod, {}) if key in self._definitions else None
+        return self._read_definition(key, Pod, {}) if key in self._definitions else None
 
     def root_at(self, version: str) -> Group | None:
-        tables = self._tables_at(version)
-        return None if tables is None else self._tree(tables, {})
+        tables = self._rebuild_tables(version)
+        return None if tables is None else self._build_tree(tables, {})
 
     def group_at(self, id: str, version: str) -> Group | None:
         root = self.root_at(version)
@@ -251,7 +258,7 @@ class Archive:
 
     # Internals.
 
-    def _load(self, key: str, value: bytes) -> None:
+    def _load_record(self, key: str, value: bytes) -> None:
         """Decode one stored value into the attribute that its key belongs to. Unknown keys are ignored.
 
         Definitions are kept encoded until they are needed.
@@ -264,58 +271,58 @@ class Archive:
                 self._definitions[key] = value
                 self._versions.setdefault(f"{kind}:{id}", []).append(version)
             case records.APP:
-                self._current.apps[rest] = read(value, str)
+                self._current.apps[rest] = decode_value(value, str)
             case records.POD:
-                self._current.pods[rest] = read(value, str)
+                self._current.pods[rest] = decode_value(value, str)
             case records.GROUP:
-                self._current.groups[rest] = read(value, GroupNode)
+                self._current.groups[rest] = decode_value(value, GroupNode)
             case records.CHANGE:
-                self._changes[rest] = read(value, TreeChange)
+                self._changes[rest] = decode_value(value, TreeChange)
             case records.INSTANCE:
-                self._instances[rest] = read(value, StoredInstance)
+                self._instances[rest] = decode_value(value, StoredInstance)
             case records.DEPLOYMENT:
-                self._deployments[rest] = read(value, StoredDeployment)
+                self._deployments[rest] = decode_value(value, StoredDeployment)
             case records.FAILURE:
-                self.failures[rest] = read(value, Failure)
+                self.failures[rest] = decode_value(value, Failure)
             case records.HISTORY:
-                self._histories[rest] = read(value, AppHistory)
+                self._histories[rest] = decode_value(value, AppHistory)
             case records.SECRET:
-                self.secrets[rest] = read(value, SealedSecret)
+                self.secrets[rest] = decode_value(value, SealedSecret)
             case _ if key.startswith((records.JOB, records.JOB_STATE, records.JOBS_CURRENT)):
                 self._jobs.load(key, value)
             case _ if key == records.FRAMEWORK:
-                self.framework_id = read(value, str)
+                self.framework_id = decode_value(value, str)
             case _ if key == records.SUBSCRIBERS:
-                self.subscribers = read(value, list[str])
+                self.subscribers = decode_value(value, list[str])
 
-    def _root_changed(self, old: Group, new: Group, values: Values) -> None:
+    def _record_root_change(self, old: Group, new: Group, values: Values) -> None:
         """Record a new tree: its new definitions, the changed entries of the tables, and the change itself.
 
         Then delete the changes and definitions that have become too old. All writes are added to `values`.
         """
-        change, added = difference(old, new)
+        change, added = diff_trees(old, new)
         for item in added:
             prefix = records.APP if isinstance(item, App) else records.POD
             key = records.definition_key(prefix, item.id, item.version)
             if key not in self._definitions:
-                self._definitions[key] = write(item)
+                self._definitions[key] = encode_value(item)
                 values[key] = self._definitions[key]
                 self._versions.setdefault(f"{prefix}{item.id}", []).append(item.version)
 
-        self._current.do(change)
+        self._current.apply(change)
         for id in change.apps:
-            values[f"{records.APP}{id}"] = _written(self._current.apps.get(id))
+            values[f"{records.APP}{id}"] = _encode_unless_none(self._current.apps.get(id))
         for id in change.pods:
-            values[f"{records.POD}{id}"] = _written(self._current.pods.get(id))
+            values[f"{records.POD}{id}"] = _encode_unless_none(self._current.pods.get(id))
         for id in change.groups:
-            values[f"{records.GROUP}{id}"] = _written(self._current.groups.get(id))
+            values[f"{records.GROUP}{id}"] = _encode_unless_none(self._current.groups.get(id))
 
-        values[f"{records.CHANGE}{new.version}"] = write(change)
+        values[f"{records.CHANGE}{new.version}"] = encode_value(change)
         self._changes[new.version] = change
-        self._uses.update(_mentioned(change))
+        self._uses.update(_list_definition_keys(change))
 
         self._forget_changes(values)
-        self._forget_definitions([*_keys(change)], values)
+        self._forget_definitions([*_list_item_keys(change)], values)
 
     def _forget_changes(self, values: Values) -> None:
         """Remove the changes beyond the last `max_versions`.
@@ -344,23 +351,23 @@ class Archive:
         alive.
         """
         later = self._changes[following]
-        merged = combined(self._changes[version], later)
-        value = write(merged)
+        merged = merge_changes(self._changes[version], later)
+        value = encode_value(merged)
         if len(value) > _MERGED_BYTES:
             return
 
         self._changes[following] = merged
         values[f"{records.CHANGE}{following}"] = value
-        self._uses.update(_mentioned(merged))
-        self._uses.subtract(_mentioned(later))
+        self._uses.update(_list_definition_keys(merged))
+        self._uses.subtract(_list_definition_keys(later))
         self._forget_change(version, values)
 
     def _forget_change(self, version: str, values: Values) -> None:
         """Delete a change, and the old definitions that nothing else refers to."""
         change = self._changes.pop(version)
         values[f"{records.CHANGE}{version}"] = None
-        self._uses.subtract(_mentioned(change))
-        self._forget_definitions(_keys(change), values)
+        self._uses.subtract(_list_definition_keys(change))
+        self._forget_definitions(_list_item_keys(change), values)
 
     def _forget_definitions(self, items: Iterable[str], values: Values) -> None:
         """Delete the definitions of these apps and pods that are too old and that nothing refers to.
@@ -369,17 +376,17 @@ class Archive:
         """
         for item in items:
             versions = self._versions.get(item, [])
-            kept = self._max_versions if self._version_of(item) else 0
+            kept = self._max_versions if self._get_current_version(item) else 0
             for version in versions[: max(0, len(versions) - kept)]:
                 key = f"{item}@{version}"
-                if self._uses[key] <= 0 and version != self._version_of(item):
+                if self._uses[key] <= 0 and version != self._get_current_version(item):
                     versions.remove(version)
                     del self._definitions[key], self._uses[key]
                     values[key] = None
             if not versions:
                 self._versions.pop(item, None)
 
-    def _instance_changed(self, instance: Instance, values: Values) -> None:
+    def _record_instance(self, instance: Instance, values: Values) -> None:
         """Record a new or changed instance, and its definition too if that is not stored yet."""
         stored = StoredInstance(
             app=(instance.app.id, instance.app.version),
@@ -405,54 +412,54 @@ class Archive:
         if before is None or _instance_key(before) != key:
             self._uses[key] += 1
             if key not in self._definitions:
-                self._definitions[key] = write(instance.app)
+                self._definitions[key] = encode_value(instance.app)
                 values[key] = self._definitions[key]
                 self._versions.setdefault(_item_key(stored), []).append(instance.app.version)
             if before is not None:
                 self._uses[_instance_key(before)] -= 1
 
         # An executor can make a status so long that the instance would not fit into the storage.
-        value = write(stored)
+        value = encode_value(stored)
         if len(value) > MAX_VALUE_BYTES:
             stored = _without_details(stored)
-            value = write(stored)
+            value = encode_value(stored)
         self._instances[instance.id] = stored
         values[f"{records.INSTANCE}{instance.id}"] = value
 
-    def _instance_removed(self, id: str, values: Values) -> None:
+    def _record_instance_removal(self, id: str, values: Values) -> None:
         stored = self._instances.pop(id, None)
         if stored:
             values[f"{records.INSTANCE}{id}"] = None
             self._uses[_instance_key(stored)] -= 1
             self._forget_definitions([_item_key(stored)], values)
 
-    def _last_failure_changed(self, app_id: str, failure: Failure | None, values: Values) -> None:
+    def _record_last_failure(self, app_id: str, failure: Failure | None, values: Values) -> None:
         if failure is not None:
             self.failures[app_id] = failure
         elif self.failures.pop(app_id, None) is None:
             return
-        values[f"{records.FAILURE}{app_id}"] = _written(failure)
+        values[f"{records.FAILURE}{app_id}"] = _encode_unless_none(failure)
 
-    def _history_changed(self, app_id: str, history: AppHistory | None, values: Values) -> None:
+    def _record_history(self, app_id: str, history: AppHistory | None, values: Values) -> None:
         if history is None:
             self._histories.pop(app_id, None)
         else:
             self._histories[app_id] = history
-        values[f"{records.HISTORY}{app_id}"] = _written(history)
+        values[f"{records.HISTORY}{app_id}"] = _encode_unless_none(history)
 
-    def _secret_changed(self, name: str, sealed: SealedSecret | None, values: Values) -> None:
+    def _record_secret(self, name: str, sealed: SealedSecret | None, values: Values) -> None:
         if sealed is None:
             self.secrets.pop(name, None)
         else:
             self.secrets[name] = sealed
-        values[f"{records.SECRET}{name}"] = _written(sealed)
+        values[f"{records.SECRET}{name}"] = _encode_unless_none(sealed)
 
-    def _version_of(self, item: str) -> str | None:
+    def _get_current_version(self, item: str) -> str | None:
         """Return the current version of the app or pod with this key, or None if it has been removed."""
         kind, _, id = item.partition(":")
         return (self._current.apps if f"{kind}:" == records.APP else self._current.pods).get(id)
 
-    def _tables_at(self, version: str) -> Tables | None:
+    def _rebuild_tables(self, version: str) -> Tables | None:
         """Return the tables as they were at a version of the root, or None if that version is no longer stored."""
         tables = self._current.copy()
         for changed_to, change in reversed(self._changes.items()):
@@ -463,24 +470,24 @@ class Archive:
                 return tables
         return None
 
-    def _tree(self, tables: Tables, decoded: Known) -> Group:
+    def _build_tree(self, tables: Tables, decoded: Known) -> Group:
         apps = {
-            id: self._definition(records.definition_key(records.APP, id, version), App, decoded)
+            id: self._read_definition(records.definition_key(records.APP, id, version), App, decoded)
             for id, version in tables.apps.items()
         }
         pods = {
-            id: self._definition(records.definition_key(records.POD, id, version), Pod, decoded)
+            id: self._read_definition(records.definition_key(records.POD, id, version), Pod, decoded)
             for id, version in tables.pods.items()
         }
-        return assemble(tables.groups, apps, pods)
+        return assemble_tree(tables.groups, apps, pods)
 
-    def _spec(self, stored: StoredInstance, decoded: Known) -> RunSpec:
+    def _read_instance_definition(self, stored: StoredInstance, decoded: Known) -> RunSpec:
         key = _instance_key(stored)
-        return self._definition(key, Pod, decoded) if stored.pod else self._definition(key, App, decoded)
+        return self._read_definition(key, Pod, decoded) if stored.pod else self._read_definition(key, App, decoded)
 
-    def _definition(self, key: str, kind: type[Item], decoded: Known) -> Item:
+    def _read_definition(self, key: str, kind: type[Item], decoded: Known) -> Item:
         if key not in decoded:
-            decoded[key] = read(self._definitions[key], kind)
+            decoded[key] = decode_value(self._definitions[key], kind)
         definition: Item = decoded[key]
         return definition
 
@@ -488,17 +495,17 @@ class Archive:
 def _without_details(stored: StoredInstance) -> StoredInstance:
     """Return the instance without its statuses' `data` and with shortened messages. Executors choose their size."""
 
-    def short(task: InstanceTask) -> InstanceTask:
+    def shorten(task: InstanceTask) -> InstanceTask:
         if task.status is None:
             return task
         message = task.status.message and task.status.message[:MAX_MESSAGE_CHARACTERS]
         return replace(task, status=replace(task.status, data=None, message=message))
 
-    return replace(stored, task=stored.task and short(stored.task), others=tuple(map(short, stored.others)))
+    return replace(stored, task=stored.task and shorten(stored.task), others=tuple(map(shorten, stored.others)))
 
 
-def _written(value: object) -> bytes | None:
-    return None if value is None else write(value)
+def _encode_unless_none(value: object) -> bytes | None:
+    return None if value is None else encode_value(value)
 
 
 def _instance_key(stored: StoredInstance) -> str:
@@ -511,12 +518,12 @@ def _item_key(stored: StoredInstance) -> str:
     return f"{records.POD if stored.pod else records.APP}{stored.app[0]}"
 
 
-def _keys(change: TreeChange) -> list[str]:
+def _list_item_keys(change: TreeChange) -> list[str]:
     """Return the keys, without a version, of the apps and pods that a change concerns."""
     return [*(f"{records.APP}{id}" for id in change.apps), *(f"{records.POD}{id}" for id in change.pods)]
 
 
-def _mentioned(change: TreeChange) -> list[str]:
+def _list_definition_keys(change: TreeChange) -> list[str]:
     """Return the keys of all definitions, old and new, that a change refers to."""
     return [
         records.definition_key(prefix, id, version)

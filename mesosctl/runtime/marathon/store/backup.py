@@ -34,7 +34,7 @@ def write_backup(path: str, values: Mapping[str, bytes]) -> None:
     unfinished = Path(f"{path}.{os.getpid()}")
     try:
         with open(os.open(unfinished, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
-            with tarfile.open(fileobj=file, mode="w", pax_headers={_CHECKSUM: _checksum(values)}) as tar:
+            with tarfile.open(fileobj=file, mode="w", pax_headers={_CHECKSUM: _compute_checksum(values)}) as tar:
                 for key, value in sorted(values.items()):
                     member = tarfile.TarInfo(quote(key, safe=""))
                     member.size = len(value)
@@ -69,14 +69,14 @@ def read_backup(path: str) -> dict[str, bytes]:
 
     # A backup of an earlier release has no checksum, and is recognized by its keys.
     if checksum.startswith("sha256:"):
-        if checksum != _checksum(values):
+        if checksum != _compute_checksum(values):
             raise tarfile.ReadError(f"{path} is damaged: its checksum does not match")
     elif not values or not all(map(is_key, values)):
         raise tarfile.ReadError(f"{path} is not a backup of Marathon")
     return values
 
 
-def _checksum(values: Mapping[str, bytes]) -> str:
+def _compute_checksum(values: Mapping[str, bytes]) -> str:
     digest = hashlib.sha256()
     for key, value in sorted(values.items()):
         digest.update(f"{quote(key, safe='')} {len(value)}\n".encode())

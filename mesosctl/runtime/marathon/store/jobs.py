@@ -7,7 +7,7 @@ these keys, and leaves them as they are.
 from __future__ import annotations
 
 from mesosctl.runtime.marathon.core.job_structs import JobChange, JobChanged, JobState, JobStateChanged, StoredJobs
-from mesosctl.runtime.marathon.store.records import JOB, JOB_STATE, JOBS_CURRENT, read, write
+from mesosctl.runtime.marathon.store.records import JOB, JOB_STATE, JOBS_CURRENT, decode_value, encode_value
 from mesosctl.shared.marathon_model.job import JobSpec, job_app
 
 
@@ -24,9 +24,9 @@ class JobArchive:
         task.
         """
         if key.startswith(JOB):
-            job_app(read(value, JobSpec))
+            job_app(decode_value(value, JobSpec))
         elif key.startswith(JOB_STATE):
-            read(value, JobState)
+            decode_value(value, JobState)
         self._values[key] = value
 
     def record(self, change: JobChange) -> dict[str, bytes | None]:
@@ -43,14 +43,18 @@ class JobArchive:
         if content is None:
             self._values.pop(key, None)
             return {key: None}
-        self._values[key] = write(content)
+        self._values[key] = encode_value(content)
         return {key: self._values[key]}
 
     def snapshot(self) -> StoredJobs:
         """Return all jobs and their states, decoded."""
         values = self._values.items()
         return StoredJobs(
-            {key.removeprefix(JOB): read(value, JobSpec) for key, value in values if key.startswith(JOB)},
-            {key.removeprefix(JOB_STATE): read(value, JobState) for key, value in values if key.startswith(JOB_STATE)},
+            {key.removeprefix(JOB): decode_value(value, JobSpec) for key, value in values if key.startswith(JOB)},
+            {
+                key.removeprefix(JOB_STATE): decode_value(value, JobState)
+                for key, value in values
+                if key.startswith(JOB_STATE)
+            },
             JOBS_CURRENT in self._values,
         )

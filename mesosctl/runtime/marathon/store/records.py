@@ -124,7 +124,7 @@ class StoredDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     kills: dict[str, tuple[str, ...]] = field(name="kills", default={})
 
 
-def stored_deployment(deployment: Deployment) -> StoredDeployment:
+def to_stored_deployment(deployment: Deployment) -> StoredDeployment:
     return StoredDeployment(
         deployment.version,
         deployment.original.version,
@@ -134,13 +134,13 @@ def stored_deployment(deployment: Deployment) -> StoredDeployment:
     )
 
 
-def write(value: object) -> bytes:
+def encode_value(value: object) -> bytes:
     """Encode a value as JSON, and compress it if it is long."""
     text = _encode(value)
     return _COMPRESSED + zlib.compress(text) if len(text) > _COMPRESS_ABOVE_BYTES else text
 
 
-def read(value: bytes, kind: type[T]) -> T:
+def decode_value(value: bytes, kind: type[T]) -> T:
     """Decode a stored value as `kind`. Raise msgspec.MsgspecError or zlib.error if it is damaged."""
     text = zlib.decompress(value[1:]) if value.startswith(_COMPRESSED) else value
     return msgspec.json.decode(text, type=kind)

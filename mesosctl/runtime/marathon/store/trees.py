@@ -32,53 +32,53 @@ class Tables:
 
     def undo(self, change: TreeChange) -> None:
         for id, (old, _) in change.apps.items():
-            _set(self.apps, id, old)
+            _set_or_delete(self.apps, id, old)
         for id, (old, _) in change.pods.items():
-            _set(self.pods, id, old)
+            _set_or_delete(self.pods, id, old)
         for id, (node, _) in change.groups.items():
-            _set(self.groups, id, node)
+            _set_or_delete(self.groups, id, node)
 
-    def do(self, change: TreeChange) -> None:
+    def apply(self, change: TreeChange) -> None:
         for id, (_, new) in change.apps.items():
-            _set(self.apps, id, new)
+            _set_or_delete(self.apps, id, new)
         for id, (_, new) in change.pods.items():
-            _set(self.pods, id, new)
+            _set_or_delete(self.pods, id, new)
         for id, (_, node) in change.groups.items():
-            _set(self.groups, id, node)
+            _set_or_delete(self.groups, id, node)
 
 
-def difference(old: Group, new: Group) -> tuple[TreeChange, list[App | Pod]]:
+def diff_trees(old: Group, new: Group) -> tuple[TreeChange, list[App | Pod]]:
     """Return the change from one tree to another, and the definitions that are new in the second."""
     change = TreeChange(previous=old.version)
     added: list[App | Pod] = []
-    for before, after in _differing(old, new):
-        nodes = _node(before), _node(after)
+    for before, after in _pair_differing_groups(old, new):
+        nodes = _to_node(before), _to_node(after)
         id = (after or before or new).id
         if nodes[0] != nodes[1]:
             change.groups[id] = nodes
-        added += _items(before.apps if before else {}, after.apps if after else {}, change.apps)
-        added += _items(before.pods if before else {}, after.pods if after else {}, change.pods)
+        added += _diff_items(before.apps if before else {}, after.apps if after else {}, change.apps)
+        added += _diff_items(before.pods if before else {}, after.pods if after else {}, change.pods)
     return change, added
 
 
-def combined(first: TreeChange, second: TreeChange) -> TreeChange:
+def merge_changes(first: TreeChange, second: TreeChange) -> TreeChange:
     """Return a single change with the effect of two consecutive ones."""
     return TreeChange(
         previous=first.previous,
-        apps=_combined(first.apps, second.apps),
-        pods=_combined(first.pods, second.pods),
-        groups=_combined(first.groups, second.groups),
+        apps=_merge_pairs(first.apps, second.apps),
+        pods=_merge_pairs(first.pods, second.pods),
+        groups=_merge_pairs(first.groups, second.groups),
     )
 
 
-def _combined(first: Mapping[str, tuple[T, T]], second: Mapping[str, tuple[T, T]]) -> dict[str, tuple[T, T]]:
+def _merge_pairs(first: Mapping[str, tuple[T, T]], second: Mapping[str, tuple[T, T]]) -> dict[str, tuple[T, T]]:
     """Merge two consecutive maps of (old, new) pairs, leaving out the ids that end up unchanged."""
     olds = {id: old for id, (old, _) in {**second, **first}.items()}
     news = {id: new for id, (_, new) in {**first, **second}.items()}
     return {id: (old, news[id]) for id, old in olds.items() if old != news[id]}
 
 
-def assemble(groups: Mapping[str, GroupNode], apps: Mapping[str, App], pods: Mapping[str, Pod]) -> Group:
+def assemble_tree(groups: Mapping[str, GroupNode], apps: Mapping[str, App], pods: Mapping[str, Pod]) -> Group:
     """Build a tree from its groups, apps and pods, which are given by id, and return its root."""
     apps_by_group: dict[str, dict[str, App]] = {}
     for id, app in apps.items():
@@ -90,13 +90,13 @@ def assemble(groups: Mapping[str, GroupNode], apps: Mapping[str, App], pods: Map
     # Build the deepest groups first, so that each group's subgroups exist before it does.
     subgroups_by_group: dict[str, dict[str, Group]] = {}
     for id in sorted((id for id in groups if id != ROOT), key=_depth, reverse=True):
-        subgroups_by_group.setdefault(parent(id), {})[id] = _group(
+        subgroups_by_group.setdefault(parent(id), {})[id] = _make_group(
             id, groups[id], apps_by_group, pods_by_group, subgroups_by_group
         )
-    return _group(ROOT, groups.get(ROOT, GroupNode()), apps_by_group, pods_by_group, subgroups_by_group)
+    return _make_group(ROOT, groups.get(ROOT, GroupNode()), apps_by_group, pods_by_group, subgroups_by_group)
 
 
-def _group(
+def _make_group(
     id: str,
     node: GroupNode,
     apps: Mapping[str, dict[str, App]],
@@ -113,7 +113,7 @@ def _group(
     )
 
 
-def _differing(old: Group | None, new: Group | None) -> Iterator[tuple[Group | None, Group | None]]:
+def _pair_differing_groups(old: Group | None, new: Group | None) -> Iterator[tuple[Group | None, Group | None]]:
     """Yield the old and the new form of each group that is not the same object in both trees.
 
     One of the two is None if the group exists in only one tree. Shared subtrees are skipped.
@@ -123,10 +123,10 @@ def _differing(old: Group | None, new: Group | None) -> Iterator[tuple[Group | N
     yield old, new
     before, after = old.groups if old else {}, new.groups if new else {}
     for id in before.keys() | after.keys():
-        yield from _differing(before.get(id), after.get(id))
+        yield from _pair_differing_groups(before.get(id), after.get(id))
 
 
-def _items(
+def _diff_items(
     old: Mapping[str, Item], new: Mapping[str, Item], changes: dict[str, tuple[str | None, str | None]]
 ) -> list[Item]:
     """Enter the apps or pods whose version differs into `changes`, and return their new definitions."""
@@ -141,7 +141,7 @@ def _items(
     return added
 
 
-def _node(group: Group | None) -> GroupNode | None:
+def _to_node(group: Group | None) -> GroupNode | None:
     return GroupNode(group.version, group.dependencies) if group else None
 
 
@@ -149,7 +149,7 @@ def _depth(id: str) -> int:
     return id.count("/")
 
 
-def _set(table: dict[str, T], id: str, value: T | None) -> None:
+def _set_or_delete(table: dict[str, T], id: str, value: T | None) -> None:
     if value is None:
         table.pop(id, None)
     else:

@@ -22,7 +22,7 @@ from mesosctl.runtime.marathon.core.effects import StateChange
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.archive import Archive, Values
 from mesosctl.runtime.marathon.store.backup import read_backup, write_backup
-from mesosctl.runtime.marathon.store.sizes import too_large
+from mesosctl.runtime.marathon.store.sizes import find_size_violations
 from mesosctl.runtime.stored_data import UnknownFormatError
 from mesosctl.shared.marathon_model import ValidationError
 
@@ -51,15 +51,17 @@ class Writer:
         handover = values.pop(records.HANDOVER, None)
         self.archive = Archive(values, self._max_versions)
         if handover is not None:
-            await self._take_over(records.read(handover, records.Handover), values)
+            await self._carry_out_handover(records.decode_value(handover, records.Handover), values)
 
     def hand_over(self, backup: str | None, restore: str | None) -> None:
         """Ask the next leader to back up the store to the file `backup`, and then to restore it from `restore`."""
-        self.write({records.HANDOVER: records.write(records.Handover(backup, restore))}, lambda: None)
+        self.write({records.HANDOVER: records.encode_value(records.Handover(backup, restore))}, lambda: None)
 
     def check(self, changes: Sequence[StateChange]) -> None:
         """Check that the changes are small enough to be stored, and raise ValidationError if they are not."""
-        if self._max_value_bytes is not None and (violations := [*too_large(changes, self._max_value_bytes)]):
+        if self._max_value_bytes is not None and (
+            violations := [*find_size_violations(changes, self._max_value_bytes)]
+        ):
             raise ValidationError(*violations)
 
     def persist(self, changes: Sequence[StateChange], then: Callable[[], None]) -> None:
@@ -91,11 +93,11 @@ class Writer:
             values, self._values = self._values, {}
             waiting, self._waiting = self._waiting, []
             if values:
-                await self._storage.apply(dict(sorted(values.items(), key=_order)))
+                await self._storage.apply(dict(sorted(values.items(), key=_rank_for_writing)))
             for then in waiting:
                 then()
 
-    async def _take_over(self, handover: records.Handover, values: dict[str, bytes]) -> None:
+    async def _carry_out_handover(self, handover: records.Handover, values: dict[str, bytes]) -> None:
         """Write the backup and perform the restore that `hand_over` requested, then delete the request.
 
         `values` are the current content of the store. If a file cannot be read or written, the error is logged and the
@@ -109,21 +111,23 @@ class Writer:
             if handover.restore is not None:
                 backup_values = await asyncio.to_thread(read_backup, handover.restore)
                 backup_values.pop(records.JOBS_CURRENT, None)
-                self.archive, restored = self._checked(backup_values, handover.restore), backup_values
+                self.archive, restored = self._validate_backup(backup_values, handover.restore), backup_values
         except (OSError, tarfile.TarError, zlib.error, msgspec.MsgspecError, UnknownFormatError) as error:
             log.error("The backup or restore requested from the previous leader failed: %s", error)
 
         if restored is not None:
             # A storage may write in parts. If this leader dies halfway, the next one restores again. It must not
             # overwrite the backup with the half-restored store, so take the backup out of the request first.
-            await self._storage.apply({records.HANDOVER: records.write(records.Handover(restore=handover.restore))})
+            await self._storage.apply(
+                {records.HANDOVER: records.encode_value(records.Handover(restore=handover.restore))}
+            )
             changes: Values = {**dict.fromkeys(values.keys() - restored.keys()), **restored}
-            await self._storage.apply(dict(sorted(changes.items(), key=_order)))
+            await self._storage.apply(dict(sorted(changes.items(), key=_rank_for_writing)))
             log.info("Restored the backup %s", handover.restore)
 
         await self._storage.apply({records.HANDOVER: None})
 
-    def _checked(self, values: dict[str, bytes], path: str) -> Archive:
+    def _validate_backup(self, values: dict[str, bytes], path: str) -> Archive:
         """Return the archive of a backup's values, after checking that Marathon can store them and start with them.
 
         Raise OSError if a value is too large, unreadable or missing.
@@ -146,7 +150,7 @@ class Writer:
         await self._storage.close()
 
 
-def _order(entry: tuple[str, bytes | None]) -> tuple[bool, bool]:
+def _rank_for_writing(entry: tuple[str, bytes | None]) -> tuple[bool, bool]:
     """Return a sort key that puts definitions before what refers to them, and deletions last.
 
     The order matters because a storage may write a large change in parts.

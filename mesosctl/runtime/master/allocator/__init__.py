@@ -5,8 +5,8 @@ among the frameworks of a role. It does no I/O. The master reports every change 
 result into offers. Begin with `hierarchical.py`.
 """
 
-from mesosctl.runtime.master.allocator.constraints import Constraints, compiled
+from mesosctl.runtime.master.allocator.constraints import Constraints, compile_constraints
 from mesosctl.runtime.master.allocator.hierarchical import Allocator
 from mesosctl.runtime.master.allocator.options import Allocation, AllocatorOptions
 
-__all__ = ["Allocation", "Allocator", "AllocatorOptions", "Constraints", "compiled"]
+__all__ = ["Allocation", "Allocator", "AllocatorOptions", "Constraints", "compile_constraints"]

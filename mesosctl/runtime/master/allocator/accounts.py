@@ -79,15 +79,15 @@ class FrameworkAccount:
             minimum = filters.min_allocatable_resources
             if minimum is not None:
                 alternatives = minimum.quantities
-                self._minimum[role] = [Quantities.of_scalars(alternative.quantities) for alternative in alternatives]
+                self._minimum[role] = [Quantities.from_scalars(alternative.quantities) for alternative in alternatives]
 
         previously_suppressed, self.suppressed = self.suppressed, set(suppressed) & self.roles
-        self.want_all((self._refusals.keys() - self.roles) | (previously_suppressed - self.suppressed))
+        self.drop_role_filters((self._refusals.keys() - self.roles) | (previously_suppressed - self.suppressed))
         for agents in self._refusals.values():
             for refusals in agents.values():
                 refusals.seen = None
 
-    def named(self, roles: Iterable[str]) -> frozenset[str]:
+    def select_roles(self, roles: Iterable[str]) -> frozenset[str]:
         """Return those of `roles` that the framework has, or all its roles if `roles` is empty."""
         requested = frozenset(roles)
         return self.roles & requested if requested else self.roles
@@ -119,10 +119,10 @@ class FrameworkAccount:
 
     # Filters.
 
-    def refuse(self, role: str, agent_id: str, refused: Filter) -> None:
+    def add_filter(self, role: str, agent_id: str, refused: Filter) -> None:
         self._refusals.setdefault(role, {}).setdefault(agent_id, _Refusals()).filters.append(refused)
 
-    def refusals(self, now: float) -> Iterator[tuple[str, int]]:
+    def count_filters(self, now: float) -> Iterator[tuple[str, int]]:
         """Yield each role that has filters, with the number of them that have not expired."""
         for role, agents in self._refusals.items():
             yield role, sum(refusal.until > now for refusals in agents.values() for refusal in refusals.filters)
@@ -138,7 +138,7 @@ class FrameworkAccount:
             del agents[agent_id]
         return any(refused.resources.contains(resources) for refused in refusals.filters)
 
-    def pass_over(self, role: str, agent: AgentAccount) -> None:
+    def cache_refusal(self, role: str, agent: AgentAccount) -> None:
         """Remember that the filters cover all that the framework could get of an agent.
 
         Later cycles then skip the agent cheaply, until its free resources change or a filter expires.
@@ -147,18 +147,18 @@ class FrameworkAccount:
         refusals.seen = agent.free
         refusals.seen_until = min(refused.until for refused in refusals.filters)
 
-    def passes_over(self, role: str, agent: AgentAccount, now: float) -> bool:
+    def has_cached_refusal(self, role: str, agent: AgentAccount, now: float) -> bool:
         """Check whether the result that `cache_refusal` stored for an agent is still valid."""
         agents = self._refusals.get(role)
         refusals = agents.get(agent.id) if agents else None
         return refusals is not None and refusals.seen is agent.free and refusals.seen_until > now
 
-    def want_all(self, roles: Iterable[str]) -> None:
+    def drop_role_filters(self, roles: Iterable[str]) -> None:
         """Drop the filters of these roles."""
         for role in roles:
             self._refusals.pop(role, None)
 
-    def want_agent(self, agent_id: str) -> None:
+    def drop_agent_filters(self, agent_id: str) -> None:
         """Drop the filters for an agent, and the cached results of the offer constraints for it."""
         for role in self._constraints:
             self._excluded.pop((role, agent_id), None)
@@ -184,27 +184,27 @@ class AgentAccount:
 
     def recount(self) -> None:
         """Recompute `free`, the unused resources that are not withheld, and `gpus`, whether the agent has any GPUs."""
-        self.free = self.unused()
+        self.free = self.compute_unused()
         if self.withheld.disks or self.withheld.ports or self.withheld.everything:
             self.free = without_withheld(self.free, self.withheld)
-        self.gpus = bool(self.total.named("gpus"))
+        self.gpus = bool(self.total.select_by_name("gpus"))
 
-    def unused(self) -> Resources:
+    def compute_unused(self) -> Resources:
         """Return the resources that no framework holds, and all shared volumes, which can be used any number of
         times.
         """
-        shared = self.total.shared()
+        shared = self.total.select_shared()
         unused = self.total - shared
         for resources in self.used.values():
-            unused -= resources.unallocated()
+            unused -= resources.to_unallocated()
         return unused + shared
 
     def take(self, framework_id: str, resources: Resources) -> None:
         """Give free resources, which have `allocation_info`, to a framework."""
         self.used[framework_id] = self.used.get(framework_id, Resources()) + resources
-        self.free -= resources.filter(lambda kind: kind.shared is None).unallocated()
+        self.free -= resources.filter(lambda kind: kind.shared is None).to_unallocated()
 
-    def remote(self, domain: DomainInfo | None) -> bool:
+    def is_in_other_region(self, domain: DomainInfo | None) -> bool:
         """Check whether the agent is in a different region from `domain`. Return False if either region is unknown."""
         agent_domain = self.info.domain.fault_domain if self.info.domain else None
         other_domain = domain.fault_domain if domain else None

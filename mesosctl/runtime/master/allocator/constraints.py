@@ -24,7 +24,7 @@ Constraints = Mapping[str, _Groups]
 """The compiled groups of constraints, by role."""
 
 
-def compiled(constraints: OfferConstraints | None, regex_size: int) -> Constraints:
+def compile_constraints(constraints: OfferConstraints | None, regex_size: int) -> Constraints:
     """Compile a framework's offer constraints into groups of test functions for each role.
 
     `regex_size` limits the size of regular expressions. Raises ValueError, with the messages of Apache Mesos, if the
@@ -45,7 +45,9 @@ def compiled(constraints: OfferConstraints | None, regex_size: int) -> Constrain
                     "contains an empty RoleConstraints::Group"
                 )
             try:
-                groups.append([_test(constraint, regex_size) for constraint in group.attribute_constraints])
+                groups.append(
+                    [_compile_constraint(constraint, regex_size) for constraint in group.attribute_constraints]
+                )
             except ValueError as error:
                 raise ValueError(f"A role {role} has an invalid 'AttributeConstraint': {error}") from None
         by_role[role] = groups
@@ -59,13 +61,13 @@ def excludes(constraints: Constraints, role: str, info: AgentInfo) -> bool:
     return groups is not None and not any(all(test(info) for test in group) for group in groups)
 
 
-def _test(constraint: AttributeConstraint, regex_size: int) -> _Test:
-    select = _selector(constraint.selector)
-    holds = _predicate(constraint.predicate, regex_size)
+def _compile_constraint(constraint: AttributeConstraint, regex_size: int) -> _Test:
+    select = _compile_selector(constraint.selector)
+    holds = _compile_predicate(constraint.predicate, regex_size)
     return lambda info: holds(select(info))
 
 
-def _selector(selector: AttributeConstraint.Selector) -> Callable[[AgentInfo], _Value]:
+def _compile_selector(selector: AttributeConstraint.Selector) -> Callable[[AgentInfo], _Value]:
     """Return a function that gets from an agent the value which a constraint tests."""
     if (name := selector.attribute_name) is not None:
         return lambda info: next((attribute for attribute in info.attributes if attribute.name == name), None)
@@ -78,24 +80,24 @@ def _selector(selector: AttributeConstraint.Selector) -> Callable[[AgentInfo], _
         case _Pseudo.HOSTNAME:
             return lambda info: info.hostname
         case _Pseudo.REGION:
-            return _region
+            return _get_region
         case _Pseudo.ZONE:
-            return _zone
+            return _get_zone
         case _:
             raise ValueError("Unknown pseudoattribute type")
 
 
-def _region(info: AgentInfo) -> str | None:
+def _get_region(info: AgentInfo) -> str | None:
     domain = info.domain.fault_domain if info.domain else None
     return domain.region.name if domain else None
 
 
-def _zone(info: AgentInfo) -> str | None:
+def _get_zone(info: AgentInfo) -> str | None:
     domain = info.domain.fault_domain if info.domain else None
     return domain.zone.name if domain else None
 
 
-def _predicate(predicate: AttributeConstraint.Predicate, regex_size: int) -> Callable[[_Value], bool]:
+def _compile_predicate(predicate: AttributeConstraint.Predicate, regex_size: int) -> Callable[[_Value], bool]:
     """Return a function that tests the selected value.
 
     An attribute that is not text, such as a number, passes every comparison with a text or a regular expression.
@@ -105,17 +107,17 @@ def _predicate(predicate: AttributeConstraint.Predicate, regex_size: int) -> Cal
     if predicate.not_exists:
         return lambda value: value is None
     if equals := predicate.text_equals:
-        return _of_text(lambda text: text == equals.value, without=False)
+        return _make_text_test(lambda text: text == equals.value, without=False)
     if differs := predicate.text_not_equals:
-        return _of_text(lambda text: text != differs.value, without=True)
+        return _make_text_test(lambda text: text != differs.value, without=True)
     if matches := predicate.text_matches:
-        return _of_text(_regex_test(matches.regex, MatchOutcome.MATCH, regex_size), without=False)
+        return _make_text_test(_compile_regex_test(matches.regex, MatchOutcome.MATCH, regex_size), without=False)
     if differs_from := predicate.text_not_matches:
-        return _of_text(_regex_test(differs_from.regex, MatchOutcome.MISMATCH, regex_size), without=True)
+        return _make_text_test(_compile_regex_test(differs_from.regex, MatchOutcome.MISMATCH, regex_size), without=True)
     raise ValueError("Unknown predicate type")
 
 
-def _regex_test(pattern: str, expected_outcome: MatchOutcome, regex_size: int) -> Callable[[str], bool]:
+def _compile_regex_test(pattern: str, expected_outcome: MatchOutcome, regex_size: int) -> Callable[[str], bool]:
     """Return a function that checks whether matching a whole text against `pattern` has the expected outcome.
 
     Raises ValueError if the pattern is invalid or too large.
@@ -131,7 +133,7 @@ def _regex_test(pattern: str, expected_outcome: MatchOutcome, regex_size: int) -
     return lambda text: match_whole(pattern, text) is expected_outcome
 
 
-def _of_text(holds: Callable[[str], bool], *, without: bool) -> Callable[[_Value], bool]:
+def _make_text_test(holds: Callable[[str], bool], *, without: bool) -> Callable[[_Value], bool]:
     """Return a function that applies `holds` to the text of a value. `without` is its result if there is no value."""
 
     def test(value: _Value) -> bool:

@@ -51,8 +51,8 @@ class Cycle:
     give: Callable[[Turn, AgentAccount, Resources], None]
 
     def __post_init__(self) -> None:
-        self._minimum = [Quantities.of(amounts) for amounts in self.options.min_allocatable]
-        self._lent: dict[str, Resources] = {}
+        self._minimum = [Quantities.from_floats(amounts) for amounts in self.options.min_allocatable]
+        self._shared_given: dict[str, Resources] = {}
         """The shared volumes that have been given out in this cycle, by agent id. Each is given out only once a
         cycle.
         """
@@ -65,18 +65,18 @@ class Cycle:
         """
         for role in self.roles.order():
             for framework_id in self.roles.frameworks(role):
-                missing = self.quota.missing(role)
+                missing = self.quota.compute_shortfall(role)
                 if not missing or not agent.free:
                     break
-                turn = self._turn(agent, role, framework_id)
+                turn = self._make_turn(agent, role, framework_id)
                 if turn is None:
                     continue
 
                 open_resources = turn.available.filter(is_open)
-                needed = _cut(open_resources, missing, others=False)
+                needed = _cut_to_bounds(open_resources, missing, others=False)
                 if needed:
-                    extra = self._allowed(role, open_resources - needed, needed.quantities())
-                    self._offer(turn, agent, turn.available - open_resources + needed + extra)
+                    extra = self._cut_to_quota(role, open_resources - needed, needed.quantities())
+                    self._give_if_acceptable(turn, agent, turn.available - open_resources + needed + extra)
 
     def share_out(self, agent: AgentAccount) -> None:
         """Give an agent's remaining resources to frameworks, as far as quota allows, beginning with the smallest
@@ -86,79 +86,79 @@ class Cycle:
             if not agent.free:
                 return
             for framework_id in self.roles.frameworks(role):
-                turn = self._turn(agent, role, framework_id)
+                turn = self._make_turn(agent, role, framework_id)
                 if turn is not None:
                     open_resources = turn.available.filter(is_open)
-                    allowed = self._allowed(role, open_resources, Quantities())
-                    self._offer(turn, agent, turn.available - open_resources + allowed)
+                    allowed = self._cut_to_quota(role, open_resources, Quantities())
+                    self._give_if_acceptable(turn, agent, turn.available - open_resources + allowed)
 
-    def _turn(self, agent: AgentAccount, role: str, framework_id: str) -> Turn | None:
+    def _make_turn(self, agent: AgentAccount, role: str, framework_id: str) -> Turn | None:
         """Return the most that a framework may get of an agent in a role, before quota is considered.
 
         Return None if it may not use the agent, can use none of the free resources, or has a filter that covers them.
         """
         framework = self.frameworks[framework_id]
-        if framework.passes_over(role, agent, self.now):
+        if framework.has_cached_refusal(role, agent, self.now):
             return None
         if agent.gpus and self.options.filter_gpu_resources and not framework.can(_GPU):
             return None
-        if agent.remote(self.options.domain) and not framework.can(_REGION):
+        if agent.is_in_other_region(self.options.domain) and not framework.can(_REGION):
             return None
         if framework.excludes(role, agent):
             return None
 
         available = agent.free.filter(lambda kind: kind.allocatable_to(role) and framework.usable(kind))
-        if shared_given := self._lent.get(agent.id):
+        if shared_given := self._shared_given.get(agent.id):
             available -= shared_given
         if not available:
             return None
 
         if framework.refuses(role, agent.id, available, self.now):
-            framework.pass_over(role, agent)
+            framework.cache_refusal(role, agent)
             return None
         return Turn(role, framework_id, framework, available)
 
-    def _allowed(self, role: str, resources: Resources, for_guarantee: Quantities) -> Resources:
+    def _cut_to_quota(self, role: str, resources: Resources, for_guarantee: Quantities) -> Resources:
         """Return the part of some open resources that a role may get.
 
         It must stay within the role's limits, and leave what the unmet guarantees of all roles need. `for_guarantee` is
         what the role gets in the same offer to meet its own guarantee, which also counts against its limits.
         """
-        remaining = self.quota.left(role)
+        remaining = self.quota.compute_room_under_limits(role)
         if remaining is not None:
             bounds = {name: amount - for_guarantee.get(name, 0) for name, amount in remaining.items()}
-            resources = _cut(resources, bounds, others=True)
+            resources = _cut_to_bounds(resources, bounds, others=True)
 
-        surplus = self.quota.surplus()
+        surplus = self.quota.compute_surplus()
         if surplus is not None:
-            resources = _cut(resources, surplus, others=False)
+            resources = _cut_to_bounds(resources, surplus, others=False)
         return resources
 
-    def _offer(self, turn: Turn, agent: AgentAccount, resources: Resources) -> None:
+    def _give_if_acceptable(self, turn: Turn, agent: AgentAccount, resources: Resources) -> None:
         """Give resources to the framework, unless they are below its minimum offer size or covered by one of its
         filters.
         """
         minimum = turn.framework.minimum(turn.role, self._minimum)
-        if not resources or not _reaches(resources, minimum):
+        if not resources or not _reaches_minimum(resources, minimum):
             return
         # A filter may cover this part of the available resources, even though none covers all of them.
         if resources != turn.available and turn.framework.refuses(turn.role, agent.id, resources, self.now):
             return
 
-        shared = resources.shared()
+        shared = resources.select_shared()
         if shared:
-            self._lent[agent.id] = self._lent.get(agent.id, Resources()) + shared
+            self._shared_given[agent.id] = self._shared_given.get(agent.id, Resources()) + shared
         self.give(turn, agent, resources.allocated_to(turn.role))
 
 
-def _reaches(resources: Resources, minimum: list[Quantities]) -> bool:
+def _reaches_minimum(resources: Resources, minimum: list[Quantities]) -> bool:
     if not minimum:
         return True
     quantities = resources.quantities()
     return any(quantities.contains(alternative) for alternative in minimum)
 
 
-def _cut(scalars: Resources, bounds: Mapping[str, int], *, others: bool) -> Resources:
+def _cut_to_bounds(scalars: Resources, bounds: Mapping[str, int], *, others: bool) -> Resources:
     """Reduce scalar resources so that the total of each name is within its bound, which is in thousandths.
 
     `others` says whether to keep the resources that have no bound. A resource that cannot be split, such as a MOUNT

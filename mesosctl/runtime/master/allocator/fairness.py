@@ -72,32 +72,32 @@ class Claims:
 
     def hold(self, name: str, amounts: Mapping[str, int], *, grant: bool) -> None:
         """Add resources to a claim. With `grant`, also count one more grant, which is used to break ties."""
-        claim = self._claim(name)
+        claim = self._get_or_create(name)
         claim.held.add(amounts)
         claim.grants += grant
-        self._rank(claim)
+        self._update_rank(claim)
 
     def release(self, name: str, amounts: Mapping[str, int]) -> None:
-        claim = self._claim(name)
+        claim = self._get_or_create(name)
         claim.held.take(amounts)
-        self._rank(claim)
-        self._forget(claim)
+        self._update_rank(claim)
+        self._delete_if_unused(claim)
 
     def activate(self, name: str, active: bool = True) -> None:
-        claim = self._claim(name)
+        claim = self._get_or_create(name)
         claim.active = active
         self._order = None
-        self._forget(claim)
+        self._delete_if_unused(claim)
 
-    def weigh(self, name: str, weight: float) -> None:
-        claim = self._claim(name)
+    def set_weight(self, name: str, weight: float) -> None:
+        claim = self._get_or_create(name)
         claim.weight = weight
-        self._rank(claim)
+        self._update_rank(claim)
 
-    def active(self) -> bool:
+    def has_active(self) -> bool:
         return any(claim.active for claim in self._claims.values())
 
-    def empty(self) -> bool:
+    def is_empty(self) -> bool:
         return not self._claims
 
     def order(self) -> list[str]:
@@ -108,22 +108,22 @@ class Claims:
         if self._version != self._cluster.version:
             self._version = self._cluster.version
             for claim in self._claims.values():
-                self._rank(claim)
+                self._update_rank(claim)
         if self._order is None:
             ranks = sorted(claim.rank for claim in self._claims.values() if claim.active)
             self._order = [rank[-1] for rank in ranks]
         return self._order
 
-    def _claim(self, name: str) -> _Claim:
+    def _get_or_create(self, name: str) -> _Claim:
         if name not in self._claims:
             self._claims[name] = _Claim(name, 1.0)
         return self._claims[name]
 
-    def _rank(self, claim: _Claim) -> None:
+    def _update_rank(self, claim: _Claim) -> None:
         claim.rank = (self._cluster.share(claim.held) / claim.weight, claim.grants, claim.name)
         self._order = None
 
-    def _forget(self, claim: _Claim) -> None:
+    def _delete_if_unused(self, claim: _Claim) -> None:
         if not claim.active and not claim.held:
             del self._claims[claim.name]
 
@@ -149,31 +149,31 @@ class RoleTree:
         self._order: list[str] | None = None
         self._version = cluster.version
 
-    def weigh(self, role: str, weight: float) -> None:
+    def set_weight(self, role: str, weight: float) -> None:
         self._weights[role] = weight
         above, _, name = role.rpartition("/")
         if (parent := self._find(above)) and name in parent.below:
-            parent.parts.weigh(name, weight)
+            parent.parts.set_weight(name, weight)
         self._order = None
 
     def hold(self, role: str, framework_id: str, amounts: Mapping[str, int], *, grant: bool) -> None:
         """Add resources to a framework's claim in a role, and to the claims of the role and its ancestors."""
-        for node, name in self._way(role):
+        for node, name in self._walk_to_role(role):
             node.parts.hold(name, amounts, grant=grant)
-        self._node(role).frameworks.hold(framework_id, amounts, grant=grant)
+        self._get_or_create_node(role).frameworks.hold(framework_id, amounts, grant=grant)
         self._order = None
 
     def release(self, role: str, framework_id: str, amounts: Mapping[str, int]) -> None:
         """Subtract resources from a framework's claim in a role, and from the claims of the role and its ancestors."""
-        for node, name in self._way(role):
+        for node, name in self._walk_to_role(role):
             node.parts.release(name, amounts)
-        self._node(role).frameworks.release(framework_id, amounts)
-        self._changed(role)
+        self._get_or_create_node(role).frameworks.release(framework_id, amounts)
+        self._refresh_path(role)
 
     def activate(self, role: str, framework_id: str, active: bool = True) -> None:
         """Set whether a framework waits for offers in a role."""
-        self._node(role).frameworks.activate(framework_id, active)
-        self._changed(role)
+        self._get_or_create_node(role).frameworks.activate(framework_id, active)
+        self._refresh_path(role)
 
     def order(self) -> list[str]:
         """Return the roles in which a framework waits for offers, in the order in which to serve them.
@@ -187,7 +187,7 @@ class RoleTree:
 
     def frameworks(self, role: str) -> list[str]:
         """Return the ids of the frameworks that wait for offers in a role, in the order in which to serve them."""
-        return self._node(role).frameworks.order()
+        return self._get_or_create_node(role).frameworks.order()
 
     def _walk(self, role: _Role) -> Iterator[str]:
         """Yield the active roles at and below `role`, depth first and in the order of fairness."""
@@ -197,21 +197,21 @@ class RoleTree:
             else:
                 yield from self._walk(role.below[name])
 
-    def _changed(self, role: str) -> None:
+    def _refresh_path(self, role: str) -> None:
         """Update whether a role and each of its ancestors is active, and delete those of them that have become
         empty.
         """
         self._order = None
-        for node, name in reversed(list(self._way(role))):
+        for node, name in reversed(list(self._walk_to_role(role))):
             if name == _ITSELF:
-                node.parts.activate(name, node.frameworks.active())
+                node.parts.activate(name, node.frameworks.has_active())
                 continue
             child = node.below[name]
             node.parts.activate(name, bool(child.parts.order()))
-            if child.parts.empty() and child.frameworks.empty():
+            if child.parts.is_empty() and child.frameworks.is_empty():
                 del node.below[name]
 
-    def _way(self, role: str) -> Iterable[tuple[_Role, str]]:
+    def _walk_to_role(self, role: str) -> Iterable[tuple[_Role, str]]:
         """Yield each node from the root down to a role, with the name of the node's claim that leads on to the role.
 
         The last pair is the role's own node with `_ITSELF`. Missing nodes are created.
@@ -221,12 +221,12 @@ class RoleTree:
             yield node, name
             if name not in node.below:
                 child = node.below[name] = _Role(f"{node.path}/{name}".lstrip("/"), self._cluster)
-                node.parts.weigh(name, self._weights.get(child.path, 1.0))
+                node.parts.set_weight(name, self._weights.get(child.path, 1.0))
             node = node.below[name]
         yield node, _ITSELF
 
-    def _node(self, role: str) -> _Role:
-        return list(self._way(role))[-1][0]
+    def _get_or_create_node(self, role: str) -> _Role:
+        return list(self._walk_to_role(role))[-1][0]
 
     def _find(self, path: str) -> _Role | None:
         """Return the node of a role without creating it, or None if there is none."""

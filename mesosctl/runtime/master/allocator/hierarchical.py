@@ -20,12 +20,12 @@ from mesosctl.runtime.master.allocator.constraints import Constraints
 from mesosctl.runtime.master.allocator.cycle import Cycle, Turn
 from mesosctl.runtime.master.allocator.fairness import ClusterTotals, RoleTree
 from mesosctl.runtime.master.allocator.options import Allocation, AllocatorOptions
-from mesosctl.runtime.master.allocator.quota import QuotaTracker, open_part
+from mesosctl.runtime.master.allocator.quota import QuotaTracker, sum_open_resources
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.offers import Filters
 from mesosctl.runtime.protocol.quota import QuotaConfig
-from mesosctl.runtime.resources import Conversion, Quantities, Resources, ResourcesError, apply
-from mesosctl.runtime.resources.amounts import thousandths
+from mesosctl.runtime.resources import Conversion, Quantities, Resources, ResourcesError, apply_conversions
+from mesosctl.runtime.resources.amounts import to_thousandths
 from mesosctl.runtime.resources.roles import is_below
 
 _LONGEST_FILTER = 365 * 24 * 3600.0
@@ -78,7 +78,7 @@ class Allocator:
         assert framework_id not in self._frameworks
         framework = self._frameworks[framework_id] = FrameworkAccount(info, suppressed, constraints or {}, active)
         framework.agents.update(agent.id for agent in self._agents.values() if framework_id in agent.used)
-        self._enlist(framework_id)
+        self._update_active_roles(framework_id)
 
     def update_framework(
         self,
@@ -94,13 +94,13 @@ class Allocator:
         framework.update(info, suppressed, constraints or {})
         for role in previous_roles - framework.roles:
             self._roles.activate(role, framework_id, False)
-        self._enlist(framework_id)
+        self._update_active_roles(framework_id)
 
     def remove_framework(self, framework_id: str) -> None:
         """Remove a framework and free all its resources."""
         framework = self._frameworks[framework_id]
         framework.active = False
-        self._enlist(framework_id)
+        self._update_active_roles(framework_id)
         for agent_id in list(framework.agents):
             self.recover_resources(framework_id, agent_id, self._agents[agent_id].used[framework_id])
         del self._frameworks[framework_id]
@@ -108,7 +108,7 @@ class Allocator:
     def activate_framework(self, framework_id: str) -> None:
         """Let a framework get offers again. Call `allocate()` next."""
         self._frameworks[framework_id].active = True
-        self._enlist(framework_id)
+        self._update_active_roles(framework_id)
 
     def deactivate_framework(self, framework_id: str) -> None:
         """Stop offers to a disconnected framework, and drop its filters.
@@ -117,24 +117,24 @@ class Allocator:
         """
         framework = self._frameworks[framework_id]
         framework.active = False
-        framework.want_all(framework.roles)
-        self._enlist(framework_id)
+        framework.drop_role_filters(framework.roles)
+        self._update_active_roles(framework_id)
 
     def suppress(self, framework_id: str, roles: Iterable[str] = ()) -> None:
         """Stop offers for these roles of a framework, or for all its roles if none is named."""
         framework = self._frameworks[framework_id]
-        framework.suppressed |= framework.named(roles)
-        self._enlist(framework_id)
+        framework.suppressed |= framework.select_roles(roles)
+        self._update_active_roles(framework_id)
 
     def revive(self, framework_id: str, roles: Iterable[str] = ()) -> None:
         """Drop the filters and the suppression of these roles, or of all. Call `allocate()` next."""
         framework = self._frameworks[framework_id]
-        revived = framework.named(roles)
+        revived = framework.select_roles(roles)
         framework.suppressed -= revived
-        framework.want_all(revived)
-        self._enlist(framework_id)
+        framework.drop_role_filters(revived)
+        self._update_active_roles(framework_id)
 
-    def _enlist(self, framework_id: str) -> None:
+    def _update_active_roles(self, framework_id: str) -> None:
         """Tell the role tree in which of its roles a framework is waiting for offers."""
         framework = self._frameworks[framework_id]
         for role in framework.roles:
@@ -177,7 +177,7 @@ class Allocator:
     def drop_filters(self, agent_id: str) -> None:
         """Offer an agent again to the frameworks that have declined it, because their reason may no longer hold."""
         for framework in self._frameworks.values():
-            framework.want_agent(agent_id)
+            framework.drop_agent_filters(agent_id)
 
     def deactivate_agent(self, agent_id: str) -> None:
         """Stop offering an agent, as it is disconnected or draining."""
@@ -237,7 +237,7 @@ class Allocator:
         seconds = filters.refuse_seconds if filters.refuse_seconds > 0 else Filters().refuse_seconds
         until = self._clock.monotonic() + max(min(seconds, _LONGEST_FILTER), self._options.allocation_interval)
         for role, refused in resources.allocations().items():
-            framework.refuse(role, agent_id, Filter(until, refused.unallocated()))
+            framework.add_filter(role, agent_id, Filter(until, refused.to_unallocated()))
 
     def update_allocation(self, framework_id: str, agent_id: str, conversions: Iterable[Conversion]) -> None:
         """Change resources that a framework holds, as operations of an ACCEPT such as RESERVE or CREATE require.
@@ -248,27 +248,27 @@ class Allocator:
         conversions = tuple(conversions)
         agent = self._agents[agent_id]
         held = agent.used.get(framework_id, Resources())
-        converted = apply(held, conversions)
-        total = apply(agent.total, [conversion.unallocated() for conversion in conversions])
+        converted = apply_conversions(held, conversions)
+        total = apply_conversions(agent.total, [conversion.to_unallocated() for conversion in conversions])
 
         self._release(framework_id, agent, held)
         self._set_total(agent, total)
         self._take(framework_id, agent, converted, grant=False)
         agent.recount()
 
-    def share(self, framework_id: str, agent_id: str, copies: Resources) -> None:
+    def add_shared_copies(self, framework_id: str, agent_id: str, copies: Resources) -> None:
         """Count extra uses of shared volumes. An offer contains such a volume once, but several tasks may use it."""
         while copies:
             single_copies = copies.map(lambda kind, amount: 1)
             self._take(framework_id, self._agents[agent_id], single_copies, grant=False)
             copies -= single_copies
 
-    def filters(self) -> Counter[str]:
+    def count_filters(self) -> Counter[str]:
         """Count the active filters of all frameworks by role."""
         counts = Counter[str]()
         for framework in self._frameworks.values():
             counts.update(dict.fromkeys(framework.roles, 0))
-            for role, count in framework.refusals(self._clock.monotonic()):
+            for role, count in framework.count_filters(self._clock.monotonic()):
                 counts[role] += count
         return counts
 
@@ -280,8 +280,8 @@ class Allocator:
         conversions = tuple(conversions)
         agent = self._agents[agent_id]
         # This only checks that the resources are free.
-        apply(agent.unused(), conversions)
-        self._set_total(agent, apply(agent.total, conversions))
+        apply_conversions(agent.compute_unused(), conversions)
+        self._set_total(agent, apply_conversions(agent.total, conversions))
 
     def _take(self, framework_id: str, agent: AgentAccount, resources: Resources, *, grant: bool) -> None:
         """Add resources of a framework to all accounts."""
@@ -292,13 +292,13 @@ class Allocator:
             self._frameworks[framework_id].agents.add(agent.id)
         for role, held in resources.allocations().items():
             self._roles.hold(role, framework_id, held.quantities(), grant=grant)
-            self._quota.use(role, open_part(held))
+            self._quota.use(role, sum_open_resources(held))
 
     def _release(self, framework_id: str, agent: AgentAccount, resources: Resources) -> None:
         """Remove resources of a framework from all accounts, except `agent.free`."""
         for role, held in resources.allocations().items():
             self._roles.release(role, framework_id, held.quantities())
-            self._quota.give_back(role, open_part(held))
+            self._quota.give_back(role, sum_open_resources(held))
         agent.used[framework_id] -= resources
         if not agent.used[framework_id]:
             del agent.used[framework_id]
@@ -312,13 +312,13 @@ class Allocator:
 
         The caller must rescind the outstanding offers.
         """
-        self._quota.guarantees[quota.role] = Quantities.of_scalars(quota.guarantees)
-        self._quota.limits[quota.role] = {name: thousandths(scalar.value) for name, scalar in quota.limits.items()}
+        self._quota.guarantees[quota.role] = Quantities.from_scalars(quota.guarantees)
+        self._quota.limits[quota.role] = {name: to_thousandths(scalar.value) for name, scalar in quota.limits.items()}
 
     def update_weights(self, weights: Mapping[str, float]) -> None:
         """Set the weights of these roles (paths like `a/b`). The default is 1."""
         for role, weight in weights.items():
-            self._roles.weigh(role, weight)
+            self._roles.set_weight(role, weight)
 
     def recover(self, expected_agents: int, quotas: Iterable[QuotaConfig], weights: Mapping[str, float]) -> None:
         """Load the quotas and weights that earlier masters stored. This is the first call after an election.
@@ -347,7 +347,7 @@ class Allocator:
             self._paused_until = 0.0
 
         ids = self._agents if agent_ids is None else dict.fromkeys(agent_ids)
-        agents = [agent for agent_id in ids if (agent := self._agents.get(agent_id)) and self._offerable(agent)]
+        agents = [agent for agent_id in ids if (agent := self._agents.get(agent_id)) and self._is_offerable(agent)]
         allocated_resources: dict[tuple[str, str, str], Resources] = {}
 
         def give(turn: Turn, agent: AgentAccount, resources: Resources) -> None:
@@ -374,12 +374,12 @@ class Allocator:
 
         return [Allocation(*key, resources) for key, resources in allocated_resources.items()]
 
-    def _offerable(self, agent: AgentAccount) -> bool:
+    def _is_offerable(self, agent: AgentAccount) -> bool:
         return agent.active and (self._whitelist is None or agent.info.hostname in self._whitelist)
 
     # For /roles, /state and metrics.
 
-    def allocated(self, role: str) -> Resources:
+    def sum_allocated(self, role: str) -> Resources:
         """Return the resources, offered or used, of the frameworks in a role and in the roles below it."""
         held = Resources()
         for agent in self._agents.values():
@@ -389,7 +389,7 @@ class Allocator:
 
     def consumed_quota(self, role: str) -> Quantities:
         """Return what counts against the quota of a top-level role."""
-        return self._quota.consumed(role)
+        return self._quota.sum_consumed(role)
 
     def available(self, agent_id: str) -> Resources:
         """Return the free resources of an agent."""

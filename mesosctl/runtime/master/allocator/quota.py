@@ -15,11 +15,11 @@ def is_open(kind: ResourceKind) -> bool:
     return kind.scalar and not kind.reservations and not kind.revocable
 
 
-def open_part(resources: Resources) -> Quantities:
+def sum_open_resources(resources: Resources) -> Quantities:
     return resources.filter(is_open).quantities()
 
 
-def top(role: str) -> str:
+def top_level_role(role: str) -> str:
     return role.partition("/")[0]
 
 
@@ -37,45 +37,45 @@ class QuotaTracker:
 
     def replace(self, old: Resources, new: Resources) -> None:
         """Update the counts because an agent's total resources have changed from `old` to `new`."""
-        self._open.take(open_part(old))
-        self._open.add(open_part(new))
+        self._open.take(sum_open_resources(old))
+        self._open.add(sum_open_resources(new))
         for role, resources in old.reservations().items():
-            self._reserved[top(role)].take(resources.quantities())
+            self._reserved[top_level_role(role)].take(resources.quantities())
         for role, resources in new.reservations().items():
-            self._reserved.setdefault(top(role), Quantities()).add(resources.quantities())
+            self._reserved.setdefault(top_level_role(role), Quantities()).add(resources.quantities())
 
     def use(self, role: str, amounts: Quantities) -> None:
         """Count open resources that a role has been given."""
-        self._used.setdefault(top(role), Quantities()).add(amounts)
+        self._used.setdefault(top_level_role(role), Quantities()).add(amounts)
 
     def give_back(self, role: str, amounts: Quantities) -> None:
         """Stop counting open resources that a role has returned."""
-        self._used[top(role)].take(amounts)
+        self._used[top_level_role(role)].take(amounts)
 
-    def consumed(self, role: str) -> Quantities:
+    def sum_consumed(self, role: str) -> Quantities:
         """Return the reserved and used resources that count against the quota which covers `role`."""
-        sums = Quantities(self._reserved.get(top(role), {}))
-        sums.add(self._used.get(top(role), {}))
+        sums = Quantities(self._reserved.get(top_level_role(role), {}))
+        sums.add(self._used.get(top_level_role(role), {}))
         return sums
 
-    def missing(self, role: str) -> Quantities:
+    def compute_shortfall(self, role: str) -> Quantities:
         """Return the part of the guarantee that the role does not have yet."""
-        guarantee = self.guarantees.get(top(role))
-        return guarantee.minus(self.consumed(role)) if guarantee else Quantities()
+        guarantee = self.guarantees.get(top_level_role(role))
+        return guarantee.minus(self.sum_consumed(role)) if guarantee else Quantities()
 
-    def left(self, role: str) -> dict[str, int] | None:
+    def compute_room_under_limits(self, role: str) -> dict[str, int] | None:
         """Return how much more a role may have of each limited resource, or None if it has no limits."""
-        limits = self.limits.get(top(role))
+        limits = self.limits.get(top_level_role(role))
         if not limits:
             return None
-        consumed = self.consumed(role)
+        consumed = self.sum_consumed(role)
         return {name: max(limit - consumed.get(name, 0), 0) for name, limit in limits.items()}
 
-    def surplus(self) -> Quantities | None:
+    def compute_surplus(self) -> Quantities | None:
         """Return the free open resources that no unmet guarantee needs, or None if all guarantees are met."""
         required = Quantities()
         for role in self.guarantees:
-            required.add(self.missing(role))
+            required.add(self.compute_shortfall(role))
         if not required:
             return None
         spare = Quantities(self._open)

@@ -33,7 +33,9 @@ class DriverSubscription(NamedTuple):
     """Whether the driver may take the framework over from another scheduler."""
 
 
-async def read(name: str, body: bytes) -> DriverSubscription | Call | messages.DeactivateFrameworkMessage | None:
+async def read_driver_message(
+    name: str, body: bytes
+) -> DriverSubscription | Call | messages.DeactivateFrameworkMessage | None:
     """Decode a message, and return the subscription, call or deactivation that it asks for.
 
     Return None if the message's name is unknown. Raises DecodeError if its body is malformed.
@@ -46,9 +48,9 @@ async def read(name: str, body: bytes) -> DriverSubscription | Call | messages.D
         case messages.DeactivateFrameworkMessage() as message:
             return message
         case messages.RegisterFrameworkMessage(framework=info):
-            return _subscription(Call.Subscribe(info), force=False)
+            return _make_subscription(Call.Subscribe(info), force=False)
         case messages.ReregisterFrameworkMessage(framework=info, failover=failover):
-            return _subscription(Call.Subscribe(info), force=failover)
+            return _make_subscription(Call.Subscribe(info), force=failover)
         case message:
             return CALLS[kind](message)
 
@@ -62,10 +64,10 @@ async def _read_call(body: bytes) -> DriverSubscription | Call:
         return await read_as(Call, body)
     arguments = head.subscribe
     subscribe = Call.Subscribe(arguments.framework_info, arguments.suppressed_roles, arguments.offer_constraints)
-    return _subscription(subscribe, force=bool(arguments.force))
+    return _make_subscription(subscribe, force=bool(arguments.force))
 
 
-def _subscription(subscribe: Call.Subscribe, *, force: bool) -> DriverSubscription:
+def _make_subscription(subscribe: Call.Subscribe, *, force: bool) -> DriverSubscription:
     """Wrap a registration in a SUBSCRIBE call. If the framework has an id from an earlier one, the call carries it."""
     previous_id = subscribe.framework_info.id
     framework_id = previous_id if previous_id and previous_id.value else None

@@ -14,7 +14,7 @@ from mesosctl.runtime.protocol.tasks import TaskStatus
 from mesosctl.runtime.protocol.wire import WireMessage
 
 
-def message_for(event: Event, framework_id: FrameworkID, master: str) -> WireMessage | None:
+def translate_event(event: Event, framework_id: FrameworkID, master: str) -> WireMessage | None:
     """Return the driver's message for an event, or None if drivers have no such message.
 
     `master` is this master's own address, to which the driver will send its replies.
@@ -29,7 +29,7 @@ def message_for(event: Event, framework_id: FrameworkID, master: str) -> WireMes
         return messages.RescindResourceOfferMessage(offer_id=event.rescind.offer_id)
 
     if event.update:
-        return _update(event.update.status, framework_id, master)
+        return _translate_status_update(event.update.status, framework_id, master)
 
     if event.message:
         return messages.ExecutorToFrameworkMessage(
@@ -40,21 +40,21 @@ def message_for(event: Event, framework_id: FrameworkID, master: str) -> WireMes
         )
 
     if event.failure:
-        return _failure(event.failure, framework_id)
+        return _translate_failure(event.failure, framework_id)
 
     if event.error:
         return messages.FrameworkErrorMessage(message=event.error.message)
     return None
 
 
-def greeting(framework_id: FrameworkID, master: MasterInfo, *, again: bool) -> WireMessage:
+def make_registered_message(framework_id: FrameworkID, master: MasterInfo, *, again: bool) -> WireMessage:
     """Return the answer to a driver's registration. Set `again` if the driver knows that it was registered before."""
     if again:
         return messages.FrameworkReregisteredMessage(framework_id=framework_id, master_info=master)
     return messages.FrameworkRegisteredMessage(framework_id=framework_id, master_info=master)
 
 
-def _update(status: TaskStatus, framework_id: FrameworkID, master: str) -> WireMessage:
+def _translate_status_update(status: TaskStatus, framework_id: FrameworkID, master: str) -> WireMessage:
     """Return the message for a task's status update.
 
     A driver acknowledges an update only if it has both a uuid and an address, so the address is set with the uuid.
@@ -70,7 +70,7 @@ def _update(status: TaskStatus, framework_id: FrameworkID, master: str) -> WireM
     return messages.StatusUpdateMessage(update=update, pid=master if status.uuid else None)
 
 
-def _failure(failure: Event.Failure, framework_id: FrameworkID) -> WireMessage | None:
+def _translate_failure(failure: Event.Failure, framework_id: FrameworkID) -> WireMessage | None:
     """Return the message for a lost agent or an exited executor, or None if the event names no agent."""
     if failure.agent_id is None:
         return None

@@ -89,7 +89,7 @@ class DriverLogins:
         """Handle the next message of a login, and send the answer. Raises DecodeError if it is malformed."""
         kind = message.name.removeprefix(messages.INTERNAL)
         if kind == messages.AuthenticateMessage.__name__:
-            await self._begin(message)
+            await self._begin_login(message)
             return
 
         session = self._sessions.get(message.receiver)
@@ -98,15 +98,15 @@ class DriverLogins:
         elif kind == messages.AuthenticationStartMessage.__name__:
             start = await read_as(messages.AuthenticationStartMessage, message.body)
             if start.mechanism != MECHANISM:
-                self._end(message.receiver, messages.AuthenticationErrorMessage(f"Only {MECHANISM} is supported"))
+                self._end_login(message.receiver, messages.AuthenticationErrorMessage(f"Only {MECHANISM} is supported"))
                 return
-            session.challenge = challenge()
+            session.challenge = make_challenge()
             session.link.send(messages.AuthenticationStepMessage(session.challenge))
         elif kind == messages.AuthenticationStepMessage.__name__:
             answer = await read_as(messages.AuthenticationStepMessage, message.body)
-            self._decide(message.receiver, session, answer.data)
+            self._check_answer(message.receiver, session, answer.data)
 
-    async def _begin(self, message: Incoming) -> None:
+    async def _begin_login(self, message: Incoming) -> None:
         """Start a login: connect back to the driver, and send it the supported mechanisms."""
         request = await read_as(messages.AuthenticateMessage, message.body)
         try:
@@ -126,7 +126,7 @@ class DriverLogins:
             log.warning("A framework cannot log in: this master %s", error)
             return
 
-        timeout = get_running_loop().call_later(LOGIN_SECONDS, self._end, session_id)
+        timeout = get_running_loop().call_later(LOGIN_SECONDS, self._end_login, session_id)
         self._sessions[session_id] = _Session(scheduler, message.peer, link, timeout)
 
         if not self._logins.is_configured:
@@ -135,11 +135,11 @@ class DriverLogins:
                 " remove the credential of the framework",
                 scheduler,
             )
-            self._end(session_id, messages.AuthenticationErrorMessage("This master has no credentials"))
+            self._end_login(session_id, messages.AuthenticationErrorMessage("This master has no credentials"))
             return
         link.send(messages.AuthenticationMechanismsMessage((MECHANISM,)))
 
-    def _decide(self, session_id: str, session: _Session, answer: bytes) -> None:
+    def _check_answer(self, session_id: str, session: _Session, answer: bytes) -> None:
         """Check the driver's answer to the challenge, which is `principal digest`, and end the login with the
         result.
         """
@@ -156,7 +156,7 @@ class DriverLogins:
             log.warning("Refusing the framework at %s: wrong secret for '%s'", session.scheduler, principal[:200])
             login = principal if self._logins.get(principal) else None
             self._audit.record(login, session.peer, "AUTHENTICATE", str(session.scheduler), "refused", proven=False)
-            self._end(session_id, messages.AuthenticationFailedMessage())
+            self._end_login(session_id, messages.AuthenticationFailedMessage())
             return
 
         self._principals.pop(session.scheduler, None)
@@ -165,9 +165,9 @@ class DriverLogins:
             del self._principals[next(iter(self._principals))]
 
         log.info("The framework at %s has logged in as '%s'", session.scheduler, principal)
-        self._end(session_id, messages.AuthenticationCompletedMessage())
+        self._end_login(session_id, messages.AuthenticationCompletedMessage())
 
-    def _end(self, session_id: str, last: WireMessage | None = None) -> None:
+    def _end_login(self, session_id: str, last: WireMessage | None = None) -> None:
         """Forget a login in progress and close its connection, after sending the `last` message if there is one."""
         if session := self._sessions.pop(session_id, None):
             session.timeout.cancel()
@@ -176,6 +176,6 @@ class DriverLogins:
             session.link.close()
 
 
-def challenge() -> bytes:
+def make_challenge() -> bytes:
     """Return a new random challenge."""
     return f"<{secrets.token_hex(16)}@mesos>".encode()

@@ -17,7 +17,7 @@ from mesosctl.runtime.protocol.wire import WireMessage
 _Type = Call.Type
 
 
-def _launch(message: messages.LaunchTasksMessage) -> Call:
+def _translate_launch(message: messages.LaunchTasksMessage) -> Call:
     """Return an ACCEPT call that launches the tasks, or a DECLINE call if there are none."""
     if not message.tasks:
         decline = Call.Decline(offer_ids=message.offer_ids, filters=message.filters)
@@ -27,17 +27,17 @@ def _launch(message: messages.LaunchTasksMessage) -> Call:
     return Call(type=_Type.ACCEPT, framework_id=message.framework_id, accept=accept)
 
 
-def _reconcile(message: messages.ReconcileTasksMessage) -> Call:
+def _translate_reconcile(message: messages.ReconcileTasksMessage) -> Call:
     tasks = tuple(Call.Reconcile.Task(status.task_id, status.agent_id) for status in message.statuses)
     return Call(type=_Type.RECONCILE, framework_id=message.framework_id, reconcile=Call.Reconcile(tasks))
 
 
-def _acknowledge(message: messages.StatusUpdateAcknowledgementMessage) -> Call:
+def _translate_acknowledgement(message: messages.StatusUpdateAcknowledgementMessage) -> Call:
     acknowledge = Call.Acknowledge(message.agent_id, message.task_id, message.uuid)
     return Call(type=_Type.ACKNOWLEDGE, framework_id=message.framework_id, acknowledge=acknowledge)
 
 
-def _send(message: messages.FrameworkToExecutorMessage) -> Call:
+def _translate_executor_message(message: messages.FrameworkToExecutorMessage) -> Call:
     data = Call.Message(message.agent_id, message.executor_id, message.data)
     return Call(type=_Type.MESSAGE, framework_id=message.framework_id, message=data)
 
@@ -53,9 +53,9 @@ CALLS: Mapping[type[WireMessage], Callable[[Any], Call]] = {
     messages.ResourceRequestMessage: lambda message: Call(
         type=_Type.REQUEST, framework_id=message.framework_id, request=Call.Request(message.requests)
     ),
-    messages.LaunchTasksMessage: _launch,
-    messages.ReconcileTasksMessage: _reconcile,
-    messages.StatusUpdateAcknowledgementMessage: _acknowledge,
-    messages.FrameworkToExecutorMessage: _send,
+    messages.LaunchTasksMessage: _translate_launch,
+    messages.ReconcileTasksMessage: _translate_reconcile,
+    messages.StatusUpdateAcknowledgementMessage: _translate_acknowledgement,
+    messages.FrameworkToExecutorMessage: _translate_executor_message,
 }
 """The function that translates each message type. Newer drivers still send some of these messages."""

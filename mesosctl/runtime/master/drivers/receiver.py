@@ -19,20 +19,20 @@ from collections.abc import Callable
 from mesosctl.runtime.background import start_one_off
 from mesosctl.runtime.http.audit import AuditLog
 from mesosctl.runtime.http.logins import WATCH_SECONDS, Logins
-from mesosctl.runtime.http.long_messages import prepare
+from mesosctl.runtime.http.long_messages import prepare_codec
 from mesosctl.runtime.libprocess import messages
 from mesosctl.runtime.libprocess.address import Pid
 from mesosctl.runtime.libprocess.dialer import Dialer
 from mesosctl.runtime.libprocess.inbox import Incoming
 from mesosctl.runtime.libprocess.link import Link
 from mesosctl.runtime.master.core import check_call
-from mesosctl.runtime.master.drivers.calls import DriverSubscription, read
+from mesosctl.runtime.master.drivers.calls import DriverSubscription, read_driver_message
 from mesosctl.runtime.master.drivers.login import DriverLogins
 from mesosctl.runtime.master.drivers.stream import DriverStream
 from mesosctl.runtime.master.records import Framework
 from mesosctl.runtime.master.server import Server
 from mesosctl.runtime.master.validation.call_limits import check_limits
-from mesosctl.runtime.master.validation.calls import with_principal
+from mesosctl.runtime.master.validation.calls import fill_in_principal
 from mesosctl.runtime.protocol.basics import FrameworkID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.codec import MediaType
@@ -56,7 +56,7 @@ _SENT: tuple[type[WireMessage], ...] = (
     messages.FrameworkErrorMessage,
 )
 """The messages that the master sends to drivers. Their protobuf codecs are prepared before the first is needed."""
-_MAX_TELLING = 100
+_MAX_ERROR_REPORTS = 100
 """The most connections that may be opening at once just to report an error. Further errors are only logged."""
 _HTTP_ONLY = frozenset({Call.Type.ACKNOWLEDGE_OPERATION_STATUS, Call.Type.RECONCILE_OPERATIONS})
 """The calls that are refused because a driver could not read their answers."""
@@ -89,7 +89,7 @@ class Drivers:
         self._requires_login = requires_login
         self._is_alone = is_alone
         self._streams: dict[Pid, DriverStream] = {}
-        self._telling: set[asyncio.Task[None]] = set()
+        self._error_reports: set[asyncio.Task[None]] = set()
 
     async def receive(self, message: Incoming) -> bool:
         """Handle a message from a driver, and return whether its sender is authenticated or does not need to be."""
@@ -107,20 +107,20 @@ class Drivers:
 
         self._server.guard()
         for kind in _SENT:
-            await prepare(kind, MediaType.PROTOBUF)
+            await prepare_codec(kind, MediaType.PROTOBUF)
 
         try:
             if self._logins.handles(message):
                 await self._logins.receive(message)
                 return
-            match await read(message.name, message.body):
+            match await read_driver_message(message.name, message.body):
                 case DriverSubscription(call, force):
                     await self._subscribe(message, call, force=force)
                 case messages.DeactivateFrameworkMessage(framework_id=framework_id):
-                    if framework := self._framework(message, framework_id):
-                        self._master.scheduler_aborted(framework)
+                    if framework := self._find_senders_framework(message, framework_id):
+                        self._master.on_scheduler_aborted(framework)
                 case Call() as call:
-                    await self._call(message, call)
+                    await self._handle_call(message, call)
                 case None:
                     log.warning("Ignoring %s from %s: unknown message type", message.name, message.sender)
         except (DecodeError, Refusal) as problem:
@@ -136,7 +136,7 @@ class Drivers:
         assert call.subscribe
         info, sender = call.subscribe.framework_info, message.sender
 
-        current_stream = self._present(sender)
+        current_stream = self._find_open_stream(sender)
         if current_stream and call.framework_id is None:
             # The driver repeats its request until it gets an answer, so only answer it again.
             current_stream.greet(again=False)
@@ -148,20 +148,20 @@ class Drivers:
         principal = self._logins.principal(message)
         if self._requires_login and principal is None:
             self._audit.record(None, message.peer, "SUBSCRIBE", info.name, "refused")
-            self._tell(message, info, "Framework is not authenticated")
+            self._report_error(message, info, "Framework is not authenticated")
             return
 
         try:
             check_limits(call, self._master.state.options.limits)
-            call = with_principal(call, principal)
+            call = fill_in_principal(call, principal)
         except Refusal as refusal:
-            self._tell(message, info, refusal.text)
+            self._report_error(message, info, refusal.text)
             return
 
-        if await self._admits(message, call):
-            await self._connect(message, call, info, principal, force=force)
+        if await self._wait_for_rate_limit(message, call):
+            await self._connect_and_subscribe(message, call, info, principal, force=force)
 
-    async def _connect(
+    async def _connect_and_subscribe(
         self, message: Incoming, call: Call, info: FrameworkInfo, principal: str | None, *, force: bool
     ) -> None:
         """Open the link to a driver whose registration has passed the checks, and subscribe its framework.
@@ -172,7 +172,9 @@ class Drivers:
         sender = message.sender
         stream_id = str(uuid.uuid4())
         try:
-            link = await self._dialer.connect(message, PROCESS, info.hostname, lambda: self._ended(stream_id, sender))
+            link = await self._dialer.connect(
+                message, PROCESS, info.hostname, lambda: self._on_link_closed(stream_id, sender)
+            )
         except OSError as error:
             log.warning("Refusing framework '%s': this master %s", info.name, error)
             return
@@ -181,10 +183,10 @@ class Drivers:
         is_same_scheduler = existing is not None and existing.pid == str(sender)
         belongs_to_other_scheduler = existing is not None and not existing.recovered and not is_same_scheduler
         if belongs_to_other_scheduler and not force:
-            self._fail(link, info.name, "Framework failed over")
+            self._close_with_error(link, info.name, "Framework failed over")
             return
 
-        if existing and (current_stream := self._present(sender)):
+        if existing and (current_stream := self._find_open_stream(sender)):
             current_stream.replace(existing.offers)
         stream = DriverStream(stream_id, link, self._master.state.options.info, again=is_same_scheduler and not force)
         self._server.schedulers[stream_id] = self._streams[sender] = stream
@@ -201,9 +203,9 @@ class Drivers:
         if link.is_open and self._logins.is_framework(principal):
             asyncio.get_running_loop().call_later(WATCH_SECONDS, self._end_when_revoked, link, framework, principal)
         elif link.is_open:
-            self._fail(link, framework, f"The login '{principal}' was revoked")
+            self._close_with_error(link, framework, f"The login '{principal}' was revoked")
 
-    async def _call(self, message: Incoming, call: Call) -> None:
+    async def _handle_call(self, message: Incoming, call: Call) -> None:
         """Check a driver's call other than SUBSCRIBE, and pass it to the master's core. Raises Refusal if it is
         invalid.
         """
@@ -212,25 +214,25 @@ class Drivers:
         if call.type in _HTTP_ONLY:
             raise Refusal(501, f"{call.type} is only supported over HTTP")
 
-        if not await self._admits(message, call):
+        if not await self._wait_for_rate_limit(message, call):
             return
 
         is_teardown = call.type is Call.Type.TEARDOWN
-        if not is_teardown and await self._is_lost(message, call.framework_id):
+        if not is_teardown and await self._handle_lost_framework(message, call.framework_id):
             return
 
-        if framework := self._framework(message, call.framework_id, is_last=is_teardown):
+        if framework := self._find_senders_framework(message, call.framework_id, is_last=is_teardown):
             try:
-                self._master.call(framework, call)
+                self._master.handle_call(framework, call)
                 if is_teardown:
                     self._audit.record(self._logins.principal(message), message.peer, "TEARDOWN", framework.id, "done")
             except Refusal as refusal:
                 # An invalid UPDATE_FRAMEWORK stops the driver. Other refusals are only logged.
                 if call.type is not Call.Type.UPDATE_FRAMEWORK:
                     raise
-                self._tell(message, framework.info, refusal.text)
+                self._report_error(message, framework.info, refusal.text)
 
-    async def _is_lost(self, message: Incoming, framework_id: FrameworkID | None) -> bool:
+    async def _handle_lost_framework(self, message: Incoming, framework_id: FrameworkID | None) -> bool:
         """Handle a call for a framework that may have been removed, or lost in a restart that its driver did not
         notice.
 
@@ -250,17 +252,17 @@ class Drivers:
 
         removed = state.completed.get(id_text)
         if removed and removed.pid == str(message.sender):
-            self._tell(message, removed.info, "Framework has been removed")
+            self._report_error(message, removed.info, "Framework has been removed")
             return True
 
         is_unknown = framework is None and removed is None
         # While agents are still expected back, one of them may yet report the framework.
         if is_unknown and self._is_alone and not state.recovered:
-            self._tell(message, FrameworkInfo(user="", name=id_text), "Framework disconnected")
+            self._report_error(message, FrameworkInfo(user="", name=id_text), "Framework disconnected")
             return True
         return False
 
-    def _framework(
+    def _find_senders_framework(
         self, message: Incoming, framework_id: FrameworkID | None, *, is_last: bool = False
     ) -> Framework | None:
         """Return the framework with this id, after checking that the message comes from its scheduler.
@@ -280,13 +282,13 @@ class Drivers:
         if framework.pid != str(message.sender) and not (is_last and framework.recovered):
             raise Refusal(400, f"The sender is not the scheduler of framework {framework.id}")
 
-        stream = self._present(message.sender)
+        stream = self._find_open_stream(message.sender)
         if is_last or (stream and stream.id == framework.stream):
             return framework
-        self._tell(message, framework.info, "Framework disconnected")
+        self._report_error(message, framework.info, "Framework disconnected")
         return None
 
-    async def _admits(self, message: Incoming, call: Call) -> bool:
+    async def _wait_for_rate_limit(self, message: Incoming, call: Call) -> bool:
         """Wait until the rate limits allow a call, and return True.
 
         If too many calls are waiting, send the driver an error, which stops it, and return False.
@@ -295,41 +297,41 @@ class Drivers:
             if delay := self._master.delay(call):
                 await asyncio.sleep(delay)
         except Refusal as refusal:
-            if info := self._master.caller(call):
-                self._tell(message, info, refusal.text)
+            if info := self._master.find_caller(call):
+                self._report_error(message, info, refusal.text)
             return False
         return True
 
-    def _tell(self, message: Incoming, info: FrameworkInfo, error: str) -> None:
+    def _report_error(self, message: Incoming, info: FrameworkInfo, error: str) -> None:
         """Open a new connection to a message's sender in the background, and send it an error, which stops the
         driver.
         """
-        if len(self._telling) >= _MAX_TELLING:
+        if len(self._error_reports) >= _MAX_ERROR_REPORTS:
             log.warning("Refusing framework '%s' at %s: %s", info.name, message.sender, error)
             return
 
         async def tell() -> None:
             try:
-                self._fail(await self._dialer.connect(message, PROCESS, info.hostname), info.name, error)
+                self._close_with_error(await self._dialer.connect(message, PROCESS, info.hostname), info.name, error)
             except OSError as unreachable:
                 log.warning("Refusing framework '%s': %s. Moreover, this master %s", info.name, error, unreachable)
 
         task = start_one_off(tell())
-        self._telling.add(task)
-        task.add_done_callback(self._telling.discard)
+        self._error_reports.add(task)
+        task.add_done_callback(self._error_reports.discard)
 
-    def _fail(self, link: Link, framework: str, error: str) -> None:
+    def _close_with_error(self, link: Link, framework: str, error: str) -> None:
         log.warning("Refusing framework '%s' at %s: %s", framework, link.peer, error)
         link.send(messages.FrameworkErrorMessage(message=error))
         link.close()
 
-    def _present(self, sender: Pid) -> DriverStream | None:
+    def _find_open_stream(self, sender: Pid) -> DriverStream | None:
         """Return the stream of the driver at this address if it is registered and its link is open, or else None."""
         stream = self._streams.get(sender)
         return stream if stream and stream.framework_id and stream.link.is_open else None
 
-    def _ended(self, stream_id: str, sender: Pid) -> None:
+    def _on_link_closed(self, stream_id: str, sender: Pid) -> None:
         self._server.schedulers.pop(stream_id, None)
         if (stream := self._streams.get(sender)) and stream.id == stream_id:
             del self._streams[sender]
-        self._master.scheduler_disconnected(stream_id)
+        self._master.on_scheduler_disconnected(stream_id)

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 from mesosctl.runtime.libprocess.link import Link
 from mesosctl.runtime.libprocess.messages import RescindResourceOfferMessage
-from mesosctl.runtime.master.drivers.events import greeting, message_for
+from mesosctl.runtime.master.drivers.events import make_registered_message, translate_event
 from mesosctl.runtime.protocol.basics import FrameworkID, OfferID
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.protocol.scheduler import Event
@@ -33,7 +33,7 @@ class DriverStream:
     def greet(self, *, again: bool) -> None:
         """Tell the driver that it is registered."""
         assert self.framework_id
-        self.link.send(greeting(self.framework_id, self._master, again=again))
+        self.link.send(make_registered_message(self.framework_id, self._master, again=again))
 
     def replace(self, offer_ids: Iterable[str]) -> None:
         """Rescind these offers and ignore all later events, because the driver has subscribed again over another
@@ -50,7 +50,7 @@ class DriverStream:
         if event.subscribed:
             self.framework_id = event.subscribed.framework_id
             self.greet(again=self._again)
-        elif message := message_for(event, self.framework_id or FrameworkID(""), self.link.own):
+        elif message := translate_event(event, self.framework_id or FrameworkID(""), self.link.own):
             self.link.send(message)
 
     def close(self) -> None:

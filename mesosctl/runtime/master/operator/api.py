@@ -11,8 +11,14 @@ from functools import partial
 from aiohttp import hdrs, web
 
 from mesosctl.runtime.http.authentication import permit_of
-from mesosctl.runtime.http.operator_calls import admit_call, common_functions, not_implemented, problem_of_call, write
-from mesosctl.runtime.http.pieces import Shared
+from mesosctl.runtime.http.operator_calls import (
+    admit_call,
+    common_functions,
+    find_call_problem,
+    not_implemented,
+    respond_to_call,
+)
+from mesosctl.runtime.http.pieces import SharedResponses
 from mesosctl.runtime.http.request_bodies import read_body, read_message
 from mesosctl.runtime.master.operator import agents, maintenance, quota, reads, reservations
 from mesosctl.runtime.master.operator.context import Function, MasterContext
@@ -36,7 +42,7 @@ FUNCTIONS: Mapping[Call.Type, Function] = {
 class MasterOperatorApi:
     def __init__(self, context: MasterContext) -> None:
         self._context = context
-        self._shared = Shared()
+        self._shared = SharedResponses()
 
     def routes(self) -> list[web.RouteDef]:
         return [web.post("/api/v1", self.handle)]
@@ -49,19 +55,19 @@ class MasterOperatorApi:
         media = request_media(request.headers.get(hdrs.CONTENT_TYPE))
         call = await read_message(request, Call, media)
         admit_call(request, call, call.type)
-        if problem := problem_of_call(call, call.type):
+        if problem := find_call_problem(call, call.type):
             raise Refusal(400, f"Failed to validate master::Call: {problem}")
 
         response_type = response_media(request.headers.get(hdrs.ACCEPT))
-        context = self._context.of(permit_of(request))
+        context = self._context.with_permit(permit_of(request))
         # `read_body` runs the check in a thread if the body is large.
         await read_body(request, lambda _: check_limits(call, context.master.state.options.limits))
 
         if call.type is Call.Type.SUBSCRIBE:
             return await context.subscribers.serve(
-                request, response_type, partial(reads.whole, context), context.permit
+                request, response_type, partial(reads.describe_state, context), context.permit
             )
         function = FUNCTIONS.get(call.type) if call.type else None
         if call.type is None or function is None:
             raise not_implemented()
-        return await write(request, partial(function, context, call), response_type, call.type, self._shared)
+        return await respond_to_call(request, partial(function, context, call), response_type, call.type, self._shared)

@@ -17,7 +17,7 @@ from mesosctl.runtime.master.core import Master
 from mesosctl.runtime.master.operator.subscribers import Subscribers
 from mesosctl.runtime.master.registrar import RegistryChange
 from mesosctl.runtime.master.state import State
-from mesosctl.runtime.master.views.visible import visible
+from mesosctl.runtime.master.views.visible import filter_state
 from mesosctl.runtime.protocol.master import Call, Response
 
 
@@ -41,9 +41,9 @@ class MasterContext:
     @property
     def visible(self) -> State:
         """The part of the state that the caller may see."""
-        return visible(self.master.state, self.permit)
+        return filter_state(self.master.state, self.permit)
 
-    def of(self, permit: Permit) -> MasterContext:
+    def with_permit(self, permit: Permit) -> MasterContext:
         """Return a copy of this context for one request, with its caller's permissions."""
         return replace(self, permit=permit)
 

@@ -25,7 +25,11 @@ def get_schedule(context: MasterContext, call: Call) -> Response:
 
 def visible_schedule(context: MasterContext) -> Schedule:
     """Return the maintenance schedule, or an empty one if the caller may not see it."""
-    return context.master.maintenance.schedule() if context.permit.allows("get_maintenance_schedules") else Schedule()
+    return (
+        context.master.maintenance.build_schedule()
+        if context.permit.allows("get_maintenance_schedules")
+        else Schedule()
+    )
 
 
 def get_status(context: MasterContext, call: Call) -> Response:
@@ -36,22 +40,22 @@ def get_status(context: MasterContext, call: Call) -> Response:
 def visible_status(context: MasterContext) -> ClusterStatus:
     """Return the draining and the down machines, or an empty status if the caller may not see them."""
     allowed = context.permit.allows("get_maintenance_statuses")
-    return context.master.maintenance.status() if allowed else ClusterStatus()
+    return context.master.maintenance.build_status() if allowed else ClusterStatus()
 
 
 def update_schedule(context: MasterContext, call: Call) -> Awaitable[int]:
     arguments = call.update_maintenance_schedule
     # `api.py` has checked this.
     assert arguments
-    return update(context, arguments.schedule)
+    return replace_schedule(context, arguments.schedule)
 
 
-def update(context: MasterContext, schedule: Schedule) -> Awaitable[int]:
+def replace_schedule(context: MasterContext, schedule: Schedule) -> Awaitable[int]:
     context.permit.require("update_maintenance_schedules")
     return context.commit(partial(context.master.maintenance.update, schedule))
 
 
-def start(context: MasterContext, call: Call) -> Awaitable[int]:
+def start_maintenance(context: MasterContext, call: Call) -> Awaitable[int]:
     return start_machines(context, (call.start_maintenance or Call.StartMaintenance()).machines)
 
 
@@ -61,7 +65,7 @@ def start_machines(context: MasterContext, machines: tuple[MachineID, ...]) -> A
     return context.commit(partial(context.master.maintenance.start, machines))
 
 
-def stop(context: MasterContext, call: Call) -> Awaitable[int]:
+def stop_maintenance(context: MasterContext, call: Call) -> Awaitable[int]:
     return stop_machines(context, (call.stop_maintenance or Call.StopMaintenance()).machines)
 
 
@@ -75,6 +79,6 @@ FUNCTIONS: Mapping[Call.Type, Function] = {
     Call.Type.GET_MAINTENANCE_SCHEDULE: get_schedule,
     Call.Type.GET_MAINTENANCE_STATUS: get_status,
     Call.Type.UPDATE_MAINTENANCE_SCHEDULE: update_schedule,
-    Call.Type.START_MAINTENANCE: start,
-    Call.Type.STOP_MAINTENANCE: stop,
+    Call.Type.START_MAINTENANCE: start_maintenance,
+    Call.Type.STOP_MAINTENANCE: stop_maintenance,
 }

@@ -13,8 +13,8 @@ from functools import partial
 import msgspec
 
 from mesosctl.runtime import views
-from mesosctl.runtime.http.long_messages import listed
-from mesosctl.runtime.master.offers import offer_message
+from mesosctl.runtime.http.long_messages import make_lazy_list
+from mesosctl.runtime.master.offers import build_offer_message
 from mesosctl.runtime.master.records import Framework, MasterExecutor, MasterOffer, MasterTask, RegisteredAgent
 from mesosctl.runtime.master.state import State
 from mesosctl.runtime.protocol import offers
@@ -23,48 +23,48 @@ from mesosctl.runtime.protocol.basics import AgentID, ExecutorID, FrameworkID, T
 from mesosctl.runtime.protocol.master import Response
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Form, Resources
-from mesosctl.runtime.secret_values import redacted
+from mesosctl.runtime.secret_values import redact_secrets
 
 
-def task_message(task: MasterTask) -> wire.Task:
-    return views.task_message(
+def build_task_message(task: MasterTask) -> wire.Task:
+    return views.make_task_message(
         task.info,
         framework_id=FrameworkID(task.framework_id),
         executor_id=None if task.executor_id is None else ExecutorID(task.executor_id),
         state=task.state,
-        resources=task.resources.messages() if _is_simple(task.info.resources) else task.info.resources,
+        resources=task.resources.to_messages() if _is_simple(task.info.resources) else task.info.resources,
         statuses=task.statuses,
         told=task.told,
     )
 
 
-def executor_message(executor: MasterExecutor) -> Response.GetExecutors.Executor:
+def build_executor_message(executor: MasterExecutor) -> Response.GetExecutors.Executor:
     """Return the message for an executor, with its secret values hidden."""
-    info = redacted(executor.info)
+    info = redact_secrets(executor.info)
     if _is_simple(info.resources):
-        info = msgspec.structs.replace(info, resources=executor.resources.messages())
+        info = msgspec.structs.replace(info, resources=executor.resources.to_messages())
     return Response.GetExecutors.Executor(executor_info=info, agent_id=AgentID(executor.agent_id))
 
 
-def agent_message(agent: RegisteredAgent) -> Response.GetAgents.Agent:
+def build_agent_message(agent: RegisteredAgent) -> Response.GetAgents.Agent:
     return Response.GetAgents.Agent(
         agent_info=agent.info,
         active=agent.active,
         deactivated=agent.restriction is not None,
         version=agent.version,
         pid=agent.pid,
-        registered_time=time(agent.registered),
-        reregistered_time=time(agent.reregistered) if agent.reregistered else None,
-        total_resources=agent.total.messages(Form.ENDPOINT),
-        allocated_resources=_sum(agent.used.values()),
-        offered_resources=_sum(offer.resources for offer in agent.offers.values()),
+        registered_time=to_time_info(agent.registered),
+        reregistered_time=to_time_info(agent.reregistered) if agent.reregistered else None,
+        total_resources=agent.total.to_messages(Form.ENDPOINT),
+        allocated_resources=_sum_resources(agent.used.values()),
+        offered_resources=_sum_resources(offer.resources for offer in agent.offers.values()),
         capabilities=agent.capabilities,
         drain_info=agent.drain,
-        estimated_drain_start_time=time(agent.drain_started) if agent.drain_started else None,
+        estimated_drain_start_time=to_time_info(agent.drain_started) if agent.drain_started else None,
     )
 
 
-def framework_message(framework: Framework, state: State) -> Response.GetFrameworks.Framework:
+def build_framework_message(framework: Framework, state: State) -> Response.GetFrameworks.Framework:
     """Return the full message for a framework, including its offers, inverse offers and resources."""
     outstanding_offers = framework.offers.values()
     return Response.GetFrameworks.Framework(
@@ -72,46 +72,47 @@ def framework_message(framework: Framework, state: State) -> Response.GetFramewo
         active=framework.active,
         connected=framework.connected,
         recovered=framework.recovered,
-        registered_time=time(framework.registered),
-        reregistered_time=time(framework.reregistered or framework.registered),
-        unregistered_time=time(framework.unregistered) if framework.unregistered else None,
-        offers=listed(
-            partial(_offer_message, framework), [(offer, state.agents[offer.agent_id]) for offer in outstanding_offers]
+        registered_time=to_time_info(framework.registered),
+        reregistered_time=to_time_info(framework.reregistered or framework.registered),
+        unregistered_time=to_time_info(framework.unregistered) if framework.unregistered else None,
+        offers=make_lazy_list(
+            partial(_build_operator_offer, framework),
+            [(offer, state.agents[offer.agent_id]) for offer in outstanding_offers],
         ),
         inverse_offers=tuple(
             inverse_offer.message
             for inverse_offer in state.inverse_offers.values()
             if inverse_offer.framework_id == framework.id
         ),
-        allocated_resources=framework.used.messages(Form.ENDPOINT),
-        offered_resources=_sum(offer.resources for offer in outstanding_offers),
+        allocated_resources=framework.used.to_messages(Form.ENDPOINT),
+        offered_resources=_sum_resources(offer.resources for offer in outstanding_offers),
         offer_constraints=framework.offer_constraints,
     )
 
 
-def _offer_message(framework: Framework, offered: tuple[MasterOffer, RegisteredAgent]) -> offers.Offer:
+def _build_operator_offer(framework: Framework, offered: tuple[MasterOffer, RegisteredAgent]) -> offers.Offer:
     """Return the message for an offer as operators see it.
 
     Unlike frameworks, they always get the role to which it is allocated, and refined reservations.
     """
     offer, agent = offered
     return msgspec.structs.replace(
-        offer_message(offer, framework, agent),
-        resources=offer.resources.messages(),
+        build_offer_message(offer, framework, agent),
+        resources=offer.resources.to_messages(),
         allocation_info=Resource.AllocationInfo(role=offer.role),
     )
 
 
-def changed_framework_message(framework: Framework) -> Response.GetFrameworks.Framework:
+def build_short_framework_message(framework: Framework) -> Response.GetFrameworks.Framework:
     """Return the message for a framework in an event, which leaves out its offers and resources."""
     return Response.GetFrameworks.Framework(
         framework_info=framework.info,
         active=framework.active,
         connected=framework.connected,
         recovered=framework.recovered,
-        registered_time=time(framework.registered),
-        reregistered_time=time(framework.reregistered or framework.registered),
-        unregistered_time=time(framework.unregistered),
+        registered_time=to_time_info(framework.registered),
+        reregistered_time=to_time_info(framework.reregistered or framework.registered),
+        unregistered_time=to_time_info(framework.unregistered),
     )
 
 
@@ -120,9 +121,9 @@ def _is_simple(resources: Iterable[Resource]) -> bool:
     return any(resource.role is not None for resource in resources)
 
 
-def time(seconds: float) -> TimeInfo:
+def to_time_info(seconds: float) -> TimeInfo:
     return TimeInfo(nanoseconds=int(seconds * 1e9))
 
 
-def _sum(parts: Iterable[Resources]) -> tuple[Resource, ...]:
-    return Resources.total(parts).messages(Form.ENDPOINT)
+def _sum_resources(parts: Iterable[Resources]) -> tuple[Resource, ...]:
+    return Resources.total(parts).to_messages(Form.ENDPOINT)

@@ -40,10 +40,10 @@ def update_quota(context: MasterContext, call: Call) -> Awaitable[int]:
 def set_quota(context: MasterContext, call: Call) -> Awaitable[int]:
     # `api.py` has checked this.
     assert call.set_quota
-    return set_one(context, call.set_quota.quota_request)
+    return set_role_quota(context, call.set_quota.quota_request)
 
 
-def set_one(context: MasterContext, request: QuotaRequest) -> Awaitable[int]:
+def set_role_quota(context: MasterContext, request: QuotaRequest) -> Awaitable[int]:
     context.permit.require("update_quotas", [request.role or ""])
     return context.commit(partial(context.master.quotas.set, request))
 
@@ -51,10 +51,10 @@ def set_one(context: MasterContext, request: QuotaRequest) -> Awaitable[int]:
 def remove_quota(context: MasterContext, call: Call) -> Awaitable[int]:
     # `api.py` has checked this.
     assert call.remove_quota
-    return remove_one(context, call.remove_quota.role)
+    return remove_role_quota(context, call.remove_quota.role)
 
 
-def remove_one(context: MasterContext, role: str, path: str | None = None) -> Awaitable[int]:
+def remove_role_quota(context: MasterContext, role: str, path: str | None = None) -> Awaitable[int]:
     """Remove the quota of a role. The older endpoint passes its `path`, which appears in error messages."""
     context.permit.require("update_quotas", [role])
     return context.commit(partial(context.master.quotas.remove, role, path))
@@ -71,10 +71,10 @@ def visible_weights(context: MasterContext) -> tuple[WeightInfo, ...]:
 
 
 def update_weights(context: MasterContext, call: Call) -> Awaitable[int]:
-    return update_infos(context, (call.update_weights or Call.UpdateWeights()).weight_infos)
+    return set_role_weights(context, (call.update_weights or Call.UpdateWeights()).weight_infos)
 
 
-def update_infos(context: MasterContext, infos: tuple[WeightInfo, ...]) -> Awaitable[int]:
+def set_role_weights(context: MasterContext, infos: tuple[WeightInfo, ...]) -> Awaitable[int]:
     context.permit.require("update_weights", [info.role for info in infos])
     return context.commit(partial(context.master.weights.update, infos))
 

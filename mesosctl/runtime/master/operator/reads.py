@@ -1,8 +1,8 @@
 """Answers the calls of the Mesos master's operator API that read its state, such as GET_STATE, and also TEARDOWN.
 
-`api.py` looks up the function for a call in `FUNCTIONS`. Responses are built from `context.visible`, the part of the
-state that the caller may see. Long lists are made with `listed`, which builds their entries only when the response is
-encoded.
+`api.py` looks up the function for a call in `FUNCTIONS`. Responses are built from `context.filter_state`, the part of
+the state that the caller may see. Long lists are made with `make_lazy_list`, which builds their entries only when the
+response is encoded.
 """
 
 from __future__ import annotations
@@ -10,11 +10,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 from itertools import chain
 
-from mesosctl.runtime.http.long_messages import listed
+from mesosctl.runtime.http.long_messages import make_lazy_list
 from mesosctl.runtime.master.operator.context import Function, MasterContext
-from mesosctl.runtime.master.operator.messages import agent_message, executor_message, framework_message, task_message
+from mesosctl.runtime.master.operator.messages import (
+    build_agent_message,
+    build_executor_message,
+    build_framework_message,
+    build_task_message,
+)
 from mesosctl.runtime.master.state import State
-from mesosctl.runtime.master.views.roles import known_roles
+from mesosctl.runtime.master.views.roles import list_known_roles
 from mesosctl.runtime.protocol.master import Call, Response
 from mesosctl.runtime.protocol.operator import CommonResponse
 from mesosctl.runtime.protocol.resources import Resource, Role, Value
@@ -24,23 +29,23 @@ _Type = Response.Type
 
 
 def get_agents(context: MasterContext, call: Call) -> Response:
-    return Response(type=_Type.GET_AGENTS, get_agents=agents(context.visible))
+    return Response(type=_Type.GET_AGENTS, get_agents=describe_agents(context.visible))
 
 
 def get_frameworks(context: MasterContext, call: Call) -> Response:
-    return Response(type=_Type.GET_FRAMEWORKS, get_frameworks=frameworks(context.visible))
+    return Response(type=_Type.GET_FRAMEWORKS, get_frameworks=describe_frameworks(context.visible))
 
 
 def get_executors(context: MasterContext, call: Call) -> Response:
-    return Response(type=_Type.GET_EXECUTORS, get_executors=executors(context.visible))
+    return Response(type=_Type.GET_EXECUTORS, get_executors=describe_executors(context.visible))
 
 
 def get_tasks(context: MasterContext, call: Call) -> Response:
-    return Response(type=_Type.GET_TASKS, get_tasks=tasks(context.visible))
+    return Response(type=_Type.GET_TASKS, get_tasks=describe_tasks(context.visible))
 
 
 def get_state(context: MasterContext, call: Call) -> Response:
-    return Response(type=_Type.GET_STATE, get_state=whole(context))
+    return Response(type=_Type.GET_STATE, get_state=describe_state(context))
 
 
 def get_roles(context: MasterContext, call: Call) -> Response:
@@ -50,9 +55,9 @@ def get_roles(context: MasterContext, call: Call) -> Response:
             name=role.name,
             weight=role.weight,
             frameworks=tuple(framework.framework_id for framework in role.frameworks),
-            resources=_scalars(role.held),
+            resources=_sum_by_name(role.held),
         )
-        for role in known_roles(context.visible)
+        for role in list_known_roles(context.visible)
         if context.permit.allows("view_roles", role.name)
     )
     return Response(type=_Type.GET_ROLES, get_roles=Response.GetRoles(roles))
@@ -69,7 +74,7 @@ def get_operations(context: MasterContext, call: Call) -> Response:
 
     The master knows no others, because every operation finishes at once.
     """
-    operations = CommonResponse.GetOperations(context.master.operations.all())
+    operations = CommonResponse.GetOperations(context.master.operations.list_unacknowledged())
     return Response(type=_Type.GET_OPERATIONS, get_operations=operations)
 
 
@@ -87,52 +92,56 @@ def end_framework(context: MasterContext, framework_id: str) -> int:
     return 200
 
 
-def whole(context: MasterContext) -> Response.GetState:
+def describe_state(context: MasterContext) -> Response.GetState:
     """Return all the tasks, executors, frameworks and agents that the caller may see."""
     state = context.visible
     return Response.GetState(
-        get_tasks=tasks(state),
-        get_executors=executors(state),
-        get_frameworks=frameworks(state),
-        get_agents=agents(state),
+        get_tasks=describe_tasks(state),
+        get_executors=describe_executors(state),
+        get_frameworks=describe_frameworks(state),
+        get_agents=describe_agents(state),
     )
 
 
-def agents(state: State) -> Response.GetAgents:
+def describe_agents(state: State) -> Response.GetAgents:
     return Response.GetAgents(
-        agents=listed(agent_message, state.agents.values()),
+        agents=make_lazy_list(build_agent_message, state.agents.values()),
         recovered_agents=tuple(agent.info for agent in state.recovered.values()),
     )
 
 
-def frameworks(state: State) -> Response.GetFrameworks:
+def describe_frameworks(state: State) -> Response.GetFrameworks:
     return Response.GetFrameworks(
-        frameworks=tuple(framework_message(framework, state) for framework in state.frameworks.values()),
-        completed_frameworks=tuple(framework_message(framework, state) for framework in state.completed.values()),
+        frameworks=tuple(build_framework_message(framework, state) for framework in state.frameworks.values()),
+        completed_frameworks=tuple(build_framework_message(framework, state) for framework in state.completed.values()),
     )
 
 
-def executors(state: State) -> Response.GetExecutors:
+def describe_executors(state: State) -> Response.GetExecutors:
     all_executors = chain.from_iterable(framework.executors.values() for framework in state.frameworks.values())
-    return Response.GetExecutors(executors=listed(executor_message, all_executors))
+    return Response.GetExecutors(executors=make_lazy_list(build_executor_message, all_executors))
 
 
-def tasks(state: State) -> Response.GetTasks:
+def describe_tasks(state: State) -> Response.GetTasks:
     """Return the running and unreachable tasks, and the completed tasks of both current and removed frameworks."""
     current_frameworks = state.frameworks.values()
     all_frameworks = (*current_frameworks, *state.completed.values())
     return Response.GetTasks(
-        tasks=listed(task_message, chain.from_iterable(framework.tasks.values() for framework in current_frameworks)),
-        unreachable_tasks=listed(
-            task_message, chain.from_iterable(framework.unreachable.values() for framework in current_frameworks)
+        tasks=make_lazy_list(
+            build_task_message, chain.from_iterable(framework.tasks.values() for framework in current_frameworks)
         ),
-        completed_tasks=listed(task_message, chain.from_iterable(framework.completed for framework in all_frameworks)),
+        unreachable_tasks=make_lazy_list(
+            build_task_message, chain.from_iterable(framework.unreachable.values() for framework in current_frameworks)
+        ),
+        completed_tasks=make_lazy_list(
+            build_task_message, chain.from_iterable(framework.completed for framework in all_frameworks)
+        ),
     )
 
 
-def _scalars(resources: Resources) -> tuple[Resource, ...]:
+def _sum_by_name(resources: Resources) -> tuple[Resource, ...]:
     """Return one plain scalar resource for each name, with the total amount."""
-    amounts = sorted(resources.quantities().floats().items())
+    amounts = sorted(resources.quantities().to_floats().items())
     return tuple(Resource(name=name, type=Value.Type.SCALAR, scalar=Value.Scalar(amount)) for name, amount in amounts)
 
 

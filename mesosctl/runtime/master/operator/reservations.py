@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from mesosctl.runtime.master.operator.context import Function, MasterContext
-from mesosctl.runtime.master.validation.permissions import needed, problem_of_maker
+from mesosctl.runtime.master.validation.permissions import list_required_permissions, validate_creator
 from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.master import Call
@@ -24,61 +24,61 @@ def reserve(context: MasterContext, call: Call) -> int:
     arguments = call.reserve_resources
     assert arguments
     reserve = _Operation.Reserve(arguments.source, arguments.resources)
-    return perform(context, arguments.agent_id, _Operation(type=_Type.RESERVE, reserve=reserve))
+    return perform_operation(context, arguments.agent_id, _Operation(type=_Type.RESERVE, reserve=reserve))
 
 
 def unreserve(context: MasterContext, call: Call) -> int:
     arguments = call.unreserve_resources
     assert arguments
     unreserve = _Operation.Unreserve(arguments.resources)
-    return perform(context, arguments.agent_id, _Operation(type=_Type.UNRESERVE, unreserve=unreserve))
+    return perform_operation(context, arguments.agent_id, _Operation(type=_Type.UNRESERVE, unreserve=unreserve))
 
 
 def create_volumes(context: MasterContext, call: Call) -> int:
     arguments = call.create_volumes
     assert arguments
     create = _Operation.Create(arguments.volumes)
-    return perform(context, arguments.agent_id, _Operation(type=_Type.CREATE, create=create))
+    return perform_operation(context, arguments.agent_id, _Operation(type=_Type.CREATE, create=create))
 
 
 def destroy_volumes(context: MasterContext, call: Call) -> int:
     arguments = call.destroy_volumes
     assert arguments
     destroy = _Operation.Destroy(arguments.volumes)
-    return perform(context, arguments.agent_id, _Operation(type=_Type.DESTROY, destroy=destroy))
+    return perform_operation(context, arguments.agent_id, _Operation(type=_Type.DESTROY, destroy=destroy))
 
 
 def grow_volume(context: MasterContext, call: Call) -> int:
     arguments = call.grow_volume
     assert arguments
     grow = _Operation.GrowVolume(arguments.volume, arguments.addition)
-    agent_id = _required(arguments.agent_id, "grow_volume")
-    return perform(context, agent_id, _Operation(type=_Type.GROW_VOLUME, grow_volume=grow))
+    agent_id = _require_agent_id(arguments.agent_id, "grow_volume")
+    return perform_operation(context, agent_id, _Operation(type=_Type.GROW_VOLUME, grow_volume=grow))
 
 
 def shrink_volume(context: MasterContext, call: Call) -> int:
     arguments = call.shrink_volume
     assert arguments
     shrink = _Operation.ShrinkVolume(arguments.volume, arguments.subtract)
-    agent_id = _required(arguments.agent_id, "shrink_volume")
-    return perform(context, agent_id, _Operation(type=_Type.SHRINK_VOLUME, shrink_volume=shrink))
+    agent_id = _require_agent_id(arguments.agent_id, "shrink_volume")
+    return perform_operation(context, agent_id, _Operation(type=_Type.SHRINK_VOLUME, shrink_volume=shrink))
 
 
-def perform(context: MasterContext, agent_id: AgentID, operation: Offer.Operation) -> int:
+def perform_operation(context: MasterContext, agent_id: AgentID, operation: Offer.Operation) -> int:
     """Perform an operation on an agent, and return the HTTP status.
 
     Raises Refusal if the caller lacks a permission, if new reservations or volumes name a principal other than the
     caller's, or if the operation is not possible.
     """
-    for action, value in needed(operation):
+    for action, value in list_required_permissions(operation):
         context.permit.require(action, [value])
-    if problem := problem_of_maker(operation, context.permit.principal):
+    if problem := validate_creator(operation, context.permit.principal):
         raise Refusal(400, f"Invalid {operation.type} operation: {problem}")
     context.master.reservations.perform(agent_id.value, operation)
     return 202
 
 
-def _required(agent_id: AgentID | None, field: str) -> AgentID:
+def _require_agent_id(agent_id: AgentID | None, field: str) -> AgentID:
     if agent_id is None:
         raise Refusal(400, f"Failed to validate master::Call: Expecting '{field}.agent_id' to be present")
     return agent_id

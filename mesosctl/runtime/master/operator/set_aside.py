@@ -13,7 +13,7 @@ from mesosctl.runtime.master.registrar import Record, RecordKind, RegistryChange
 from mesosctl.runtime.protocol.errors import Refusal
 
 
-def unreadable_records(context: MasterContext) -> object:
+def list_unreadable_records(context: MasterContext) -> object:
     unreadable = context.master.state.registrar.unreadable
     return {"set_aside": [{"kind": "record", "id": key, "reason": reason} for key, reason in unreadable.items()]}
 

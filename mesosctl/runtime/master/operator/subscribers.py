@@ -13,9 +13,9 @@ from typing import NamedTuple
 from aiohttp import hdrs, web
 
 from mesosctl.runtime.authorization import Permit
-from mesosctl.runtime.http.long_messages import message_parts, prepare
-from mesosctl.runtime.http.pieces import in_turn
-from mesosctl.runtime.http.redaction import shown_to
+from mesosctl.runtime.http.long_messages import message_parts, prepare_codec
+from mesosctl.runtime.http.pieces import run_in_turn
+from mesosctl.runtime.http.redaction import redact_for_caller
 from mesosctl.runtime.http.stream import RecordStream
 from mesosctl.runtime.master.actions import (
     AgentAdded,
@@ -27,9 +27,13 @@ from mesosctl.runtime.master.actions import (
     TaskAdded,
     TaskUpdated,
 )
-from mesosctl.runtime.master.operator.messages import agent_message, changed_framework_message, task_message
+from mesosctl.runtime.master.operator.messages import (
+    build_agent_message,
+    build_short_framework_message,
+    build_task_message,
+)
 from mesosctl.runtime.master.state import State
-from mesosctl.runtime.master.views.visible import sees
+from mesosctl.runtime.master.views.visible import may_see_change
 from mesosctl.runtime.protocol.basics import AgentID, FrameworkID
 from mesosctl.runtime.protocol.codec import MediaType, encode
 from mesosctl.runtime.protocol.master import Event, Response
@@ -63,11 +67,11 @@ class Subscribers:
     def __len__(self) -> int:
         return len(self._all)
 
-    def changed(self, change: Change) -> None:
+    def on_change(self, change: Change) -> None:
         """Send the event for a change to the subscribers that may see it."""
-        recipients = [subscriber for subscriber in self._all if sees(self._state, subscriber.permit, change)]
+        recipients = [subscriber for subscriber in self._all if may_see_change(self._state, subscriber.permit, change)]
         if recipients:
-            _send(recipients, event_of(change))
+            _broadcast(recipients, make_change_event(change))
 
     async def serve(
         self, request: web.Request, media: MediaType, whole: Callable[[], Response.GetState], permit: Permit
@@ -82,17 +86,17 @@ class Subscribers:
         # Reading the state and adding the subscriber happen in one step, so that no change is missed.
         def begin() -> Event:
             subscribed = Event.Subscribed(
-                get_state=shown_to(permit, whole()), heartbeat_interval_seconds=self._heartbeat_interval
+                get_state=redact_for_caller(permit, whole()), heartbeat_interval_seconds=self._heartbeat_interval
             )
-            self._beat(subscriber)
+            self._send_heartbeat(subscriber)
             self._all.append(subscriber)
             for oldest in self._all[: -self._maximum]:
                 oldest.stream.close()
                 self._all.remove(oldest)
             return Event(type=_Type.SUBSCRIBED, subscribed=subscribed)
 
-        await prepare(Event, media)
-        encode_first_event = partial(message_parts, await in_turn(begin), media)
+        await prepare_codec(Event, media)
+        encode_first_event = partial(message_parts, await run_in_turn(begin), media)
         try:
             return await subscriber.stream.run(request, {hdrs.CONTENT_TYPE: media.value}, encode_first_event)
         finally:
@@ -104,40 +108,40 @@ class Subscribers:
         for subscriber in self._all:
             subscriber.stream.close()
 
-    def _beat(self, subscriber: Subscriber) -> None:
+    def _send_heartbeat(self, subscriber: Subscriber) -> None:
         """Send a heartbeat and schedule the next one, until the subscriber's stream is closed."""
         if not subscriber.stream.closed:
             subscriber.send(_HEARTBEAT)
-            self._clock.after(self._heartbeat_interval, lambda: self._beat(subscriber))
+            self._clock.after(self._heartbeat_interval, lambda: self._send_heartbeat(subscriber))
 
 
-def _send(subscribers: Iterable[Subscriber], event: Event) -> None:
+def _broadcast(subscribers: Iterable[Subscriber], event: Event) -> None:
     """Send an event to subscribers. It is encoded only once for each format and level of redaction."""
     encoded: dict[tuple[MediaType, bool], bytes] = {}
     for subscriber in subscribers:
         variant = subscriber.media, subscriber.permit.is_limited
         if variant not in encoded:
-            encoded[variant] = encode(shown_to(subscriber.permit, event), subscriber.media)
+            encoded[variant] = encode(redact_for_caller(subscriber.permit, event), subscriber.media)
         subscriber.stream.send(encoded[variant])
 
 
-def event_of(change: Change) -> Event:
+def make_change_event(change: Change) -> Event:
     """Return the operator API's event for a change in the master's state."""
     match change:
         case TaskAdded(task):
-            return Event(type=_Type.TASK_ADDED, task_added=Event.TaskAdded(task_message(task)))
+            return Event(type=_Type.TASK_ADDED, task_added=Event.TaskAdded(build_task_message(task)))
         case TaskUpdated(task, status):
             updated = Event.TaskUpdated(FrameworkID(task.framework_id), status, task.state)
             return Event(type=_Type.TASK_UPDATED, task_updated=updated)
         case AgentAdded(agent):
-            return Event(type=_Type.AGENT_ADDED, agent_added=Event.AgentAdded(agent_message(agent)))
+            return Event(type=_Type.AGENT_ADDED, agent_added=Event.AgentAdded(build_agent_message(agent)))
         case AgentRemoved(agent):
             return Event(type=_Type.AGENT_REMOVED, agent_removed=Event.AgentRemoved(AgentID(agent.id)))
         case FrameworkAdded(framework):
-            added = Event.FrameworkAdded(changed_framework_message(framework))
+            added = Event.FrameworkAdded(build_short_framework_message(framework))
             return Event(type=_Type.FRAMEWORK_ADDED, framework_added=added)
         case FrameworkUpdated(framework):
-            changed = Event.FrameworkUpdated(changed_framework_message(framework))
+            changed = Event.FrameworkUpdated(build_short_framework_message(framework))
             return Event(type=_Type.FRAMEWORK_UPDATED, framework_updated=changed)
         case FrameworkRemoved(framework):
             removed = Event.FrameworkRemoved(framework.info)

@@ -62,7 +62,7 @@ class _FieldLimits(NamedTuple):
 
 def check_limits(call: msgspec.Struct, limits: ServerLimits) -> None:
     """Raise Refusal (422) at the first field of a call that is over its limit."""
-    _CallCheck(limits).message(call)
+    _CallCheck(limits).check_message(call)
 
 
 class _CallCheck:
@@ -72,24 +72,24 @@ class _CallCheck:
         self._limits = limits
         self._sums: Counter[InputLimit] = Counter()
 
-    def message(self, message: msgspec.Struct) -> None:
-        for field, value in zip(_fields(type(message)), msgspec.structs.astuple(message), strict=True):
+    def check_message(self, message: msgspec.Struct) -> None:
+        for field, value in zip(_look_up_field_limits(type(message)), msgspec.structs.astuple(message), strict=True):
             if value:
-                self._value(value, field)
+                self._check_value(value, field)
 
-    def _value(self, value: object, field: _FieldLimits) -> None:
+    def _check_value(self, value: object, field: _FieldLimits) -> None:
         """Check the value of a field, or one of its entries, and everything nested in it."""
         if type(value) is str:
-            self._require(field.text, len(value), field)
+            self._require_within_limit(field.text, len(value), field)
         elif isinstance(value, msgspec.Struct):
-            self.message(value)
+            self.check_message(value)
         elif isinstance(value, tuple | dict):
-            self._require(field.entries, self._count(field.entries, len(value)), field)
+            self._require_within_limit(field.entries, self._count_entries(field.entries, len(value)), field)
             items = (*value, *value.values()) if isinstance(value, dict) else value
             for item in items:
-                self._value(item, field)
+                self._check_value(item, field)
 
-    def _count(self, limit: InputLimit, entries: int) -> int:
+    def _count_entries(self, limit: InputLimit, entries: int) -> int:
         """Return the number to compare with `limit`: `entries`, or the call's running total for a limit in
         `_SUMMED`.
         """
@@ -98,13 +98,13 @@ class _CallCheck:
         self._sums[limit] += entries
         return self._sums[limit]
 
-    def _require(self, limit: InputLimit, amount: int, field: _FieldLimits) -> None:
+    def _require_within_limit(self, limit: InputLimit, amount: int, field: _FieldLimits) -> None:
         if amount > self._limits.of(limit):
             raise Refusal(422, f"'{field.name}' {self._limits.refusal(limit, amount)}")
 
 
 @cache
-def _fields(message: type[msgspec.Struct]) -> tuple[_FieldLimits, ...]:
+def _look_up_field_limits(message: type[msgspec.Struct]) -> tuple[_FieldLimits, ...]:
     """Return the limits of each field of a message type, in the order of the fields."""
     fields = []
     for name in (f"{message.__qualname__}.{field}" for field in message.__struct_fields__):

@@ -16,7 +16,7 @@ _WITHOUT_FIELD = frozenset({Call.Type.TEARDOWN, Call.Type.REVIVE, Call.Type.SUPP
 _UUID_BYTES = 16
 
 
-def problem_of_call(call: Call) -> str | None:
+def validate_call(call: Call) -> str | None:
     """Return a message if a call lacks a required field, or has a bad UUID or conflicting framework ids; else None."""
     if call.type is None or call.type is Call.Type.UNKNOWN:
         return "Expecting 'type' to be present"
@@ -26,7 +26,7 @@ def problem_of_call(call: Call) -> str | None:
     if call.type is Call.Type.SUBSCRIBE:
         if call.subscribe is None:
             return "Expecting 'subscribe' to be present"
-        if _value(call.framework_id) != _value(call.subscribe.framework_info.id):
+        if _get_id_text(call.framework_id) != _get_id_text(call.subscribe.framework_info.id):
             return "'framework_id' differs from 'subscribe.framework_info.id'"
         return None
 
@@ -39,12 +39,12 @@ def problem_of_call(call: Call) -> str | None:
         return "Not a valid UUID"
 
     update = call.update_framework if call.type is Call.Type.UPDATE_FRAMEWORK else None
-    if update and _value(call.framework_id) != _value(update.framework_info.id):
+    if update and _get_id_text(call.framework_id) != _get_id_text(update.framework_info.id):
         return "'framework_id' differs from 'update_framework.framework_info.id'"
     return None
 
 
-def with_principal(call: Call, principal: str | None) -> Call:
+def fill_in_principal(call: Call, principal: str | None) -> Call:
     """Return the call with the authenticated principal filled in, if its FrameworkInfo has none.
 
     `principal` is None if authentication is off. Raises Refusal (400) if the FrameworkInfo has a different principal.
@@ -52,10 +52,10 @@ def with_principal(call: Call, principal: str | None) -> Call:
     if principal is None:
         return call
     if call.subscribe:
-        info = _with_principal(call.subscribe.framework_info, principal)
+        info = _fill_in_info_principal(call.subscribe.framework_info, principal)
         return replace(call, subscribe=replace(call.subscribe, framework_info=info))
     if call.update_framework:
-        info = _with_principal(call.update_framework.framework_info, principal)
+        info = _fill_in_info_principal(call.update_framework.framework_info, principal)
         return replace(call, update_framework=replace(call.update_framework, framework_info=info))
     return call
 
@@ -63,21 +63,21 @@ def with_principal(call: Call, principal: str | None) -> Call:
 def check_principal(info: FrameworkInfo, principal: str | None) -> None:
     """Raise Refusal (400) if an authenticated scheduler makes a call for the framework of another principal."""
     if principal is not None and info.principal != principal:
-        raise Refusal(400, _mismatch(principal, info.principal or ""))
+        raise Refusal(400, _describe_mismatch(principal, info.principal or ""))
 
 
-def _with_principal(info: FrameworkInfo, principal: str) -> FrameworkInfo:
+def _fill_in_info_principal(info: FrameworkInfo, principal: str) -> FrameworkInfo:
     if info.principal is None:
         return replace(info, principal=principal)
     if info.principal != principal:
-        raise Refusal(400, f"Failed to validate scheduler::Call: {_mismatch(principal, info.principal)}")
+        raise Refusal(400, f"Failed to validate scheduler::Call: {_describe_mismatch(principal, info.principal)}")
     return info
 
 
-def _mismatch(authenticated: str, named: str) -> str:
+def _describe_mismatch(authenticated: str, named: str) -> str:
     return f"Authenticated principal '{authenticated}' does not match principal '{named}' set in `FrameworkInfo`"
 
 
-def _value(identifier: object) -> str:
+def _get_id_text(identifier: object) -> str:
     """Return the string inside an id message such as FrameworkID, or "" for None."""
     return getattr(identifier, "value", "")

@@ -12,52 +12,52 @@ from mesosctl.runtime.protocol.tasks import CheckInfo, HealthCheck
 Problem = str | None
 
 
-def problem_of_check(check: CheckInfo) -> Problem:
+def validate_check(check: CheckInfo) -> Problem:
     """Validate the type, command, HTTP path and durations of a general check, which only reports its result."""
     if check.type in (None, CheckInfo.Type.UNKNOWN):
         return "CheckInfo must specify 'type'"
     return (
-        _problem_of_type(check, f"{check.type} check")
-        or _problem_of_value(check.command.command if check.command else None, "Command check")
-        or _problem_of_path(check.http.path if check.http else None, "HTTP check")
-        or _problem_of_times(check, "delay", "interval", "timeout")
+        _validate_type_field(check, f"{check.type} check")
+        or _validate_command_value(check.command.command if check.command else None, "Command check")
+        or _validate_http_path(check.http.path if check.http else None, "HTTP check")
+        or _validate_durations(check, "delay", "interval", "timeout")
     )
 
 
-def problem_of_health_check(check: HealthCheck) -> Problem:
+def validate_health_check(check: HealthCheck) -> Problem:
     """Validate the type, command, HTTP scheme, path and durations of a health check."""
     if check.type in (None, HealthCheck.Type.UNKNOWN):
         return "HealthCheck must specify 'type'"
 
     scheme = check.http.scheme if check.http else None
     return (
-        _problem_of_type(check, f"{check.type} health check")
-        or _problem_of_value(check.command, "Command health check")
+        _validate_type_field(check, f"{check.type} health check")
+        or _validate_command_value(check.command, "Command health check")
         or (f"Unsupported HTTP health check scheme: '{scheme}'" if scheme not in (None, "http", "https") else None)
-        or _problem_of_path(check.http.path if check.http else None, "HTTP health check")
-        or _problem_of_times(check, "delay", "grace_period", "interval", "timeout")
+        or _validate_http_path(check.http.path if check.http else None, "HTTP health check")
+        or _validate_durations(check, "delay", "grace_period", "interval", "timeout")
     )
 
 
-def _problem_of_type(check: CheckInfo | HealthCheck, label: str) -> Problem:
+def _validate_type_field(check: CheckInfo | HealthCheck, label: str) -> Problem:
     """Require the field that belongs to the check's type, such as `http` for HTTP. `label` is for the message."""
     name = str(check.type).lower()
     return f"Expecting '{name}' to be set for {label}" if getattr(check, name) is None else None
 
 
-def _problem_of_value(command: CommandInfo | None, label: str) -> Problem:
+def _validate_command_value(command: CommandInfo | None, label: str) -> Problem:
     if command is None or command.value is not None:
         return None
     return f"{label} must contain {'shell command' if command.shell else 'executable path'!r}"
 
 
-def _problem_of_path(path: str | None, label: str) -> Problem:
+def _validate_http_path(path: str | None, label: str) -> Problem:
     if path is None or path.startswith("/"):
         return None
     return f"The path '{path}' of {label} must start with '/'"
 
 
-def _problem_of_times(check: CheckInfo | HealthCheck, *names: str) -> Problem:
+def _validate_durations(check: CheckInfo | HealthCheck, *names: str) -> Problem:
     """Require that the field `NAME_seconds` is a non-negative number, for each of `names`."""
     for name in names:
         # Unlike `< 0`, this also rejects NaN.

@@ -24,26 +24,26 @@ _LONGEST_ID = 255
 _LONGEST_DURATION = 2**63 / 1e9
 
 
-def problem_of_framework(info: FrameworkInfo, suppressed: Iterable[str], options: MasterOptions) -> str | None:
+def validate_framework(info: FrameworkInfo, suppressed: Iterable[str], options: MasterOptions) -> str | None:
     """Return what is wrong with a FrameworkInfo, or with the roles for which it suppresses offers, or None."""
-    if problem := _problem_of_roles(info):
+    if problem := _validate_roles(info):
         return problem
-    if unknown := sorted(role for role in roles_of(info) if not options.admits_role(role)):
+    if unknown := sorted(role for role in get_framework_roles(info) if not options.admits_role(role)):
         return f"Roles {{ {', '.join(unknown)} }} are not present in the master's --roles"
 
-    if info.id and info.id.value and (problem := problem_of_id(info.id.value)):
+    if info.id and info.id.value and (problem := validate_id(info.id.value)):
         return problem
     if not math.isfinite(info.failover_timeout) or abs(info.failover_timeout) > _LONGEST_DURATION:
         return f"The framework failover_timeout ({info.failover_timeout:g}) is invalid"
 
-    if unknown := sorted(set(suppressed) - set(roles_of(info))):
+    if unknown := sorted(set(suppressed) - set(get_framework_roles(info))):
         return f"Suppressed roles {{ {', '.join(unknown)} }} are not contained in the set of roles"
     if info.user == "root" and not options.root_submissions:
         return "User 'root' is not allowed to run frameworks without authentication"
     return None
 
 
-def problem_of_id(text: str) -> str | None:
+def validate_id(text: str) -> str | None:
     """Return what is wrong with the id of a task, executor or framework, or None.
 
     Agents use these ids as directory names, so an id must be a safe file name.
@@ -59,41 +59,41 @@ def problem_of_id(text: str) -> str | None:
     return None
 
 
-def problem_of_principal(old: FrameworkInfo, new: FrameworkInfo) -> str | None:
+def validate_same_principal(old: FrameworkInfo, new: FrameworkInfo) -> str | None:
     return "Changing framework's principal is not allowed." if old.principal != new.principal else None
 
 
-def problem_of_update(old: FrameworkInfo, new: FrameworkInfo) -> str | None:
+def validate_framework_update(old: FrameworkInfo, new: FrameworkInfo) -> str | None:
     """Return why UPDATE_FRAMEWORK cannot change `old` into `new`, or None."""
-    if problem := problem_of_principal(old, new):
+    if problem := validate_same_principal(old, new):
         return problem
     for name in ("user", "checkpoint"):
-        before, after = (_text(getattr(info, name)) for info in (old, new))
+        before, after = (_format_value(getattr(info, name)) for info in (old, new))
         if before != after:
             return f"Updating 'FrameworkInfo.{name}' is unsupported; attempted to update from '{before}' to '{after}'"
     return None
 
 
-def roles_of(info: FrameworkInfo) -> tuple[str, ...]:
+def get_framework_roles(info: FrameworkInfo) -> tuple[str, ...]:
     """Return a framework's roles: `roles` if it has the MULTI_ROLE capability, else its single `role` or "*"."""
     return info.roles if _is_multi_role(info) else (info.role or "*",)
 
 
-def unknown_role(framework: Framework, roles: Iterable[str]) -> bool:
+def has_unknown_role(framework: Framework, roles: Iterable[str]) -> bool:
     """Return whether any of the roles in a REVIVE or SUPPRESS call is invalid, or is not one of the framework's."""
-    return any(_problem_of_role(role) or role not in framework.roles for role in roles)
+    return any(_validate_role(role) or role not in framework.roles for role in roles)
 
 
 def _is_multi_role(info: FrameworkInfo) -> bool:
     return any(capability.type is Capability.MULTI_ROLE for capability in info.capabilities)
 
 
-def _problem_of_roles(info: FrameworkInfo) -> str | None:
+def _validate_roles(info: FrameworkInfo) -> str | None:
     """Require valid, distinct roles in the right field: `roles` for a MULTI_ROLE framework, and otherwise `role`."""
     if not _is_multi_role(info):
         if info.roles:
             return "'FrameworkInfo.roles' must not be set when the framework is not MULTI_ROLE capable"
-        problem = _problem_of_role(info.role or "*")
+        problem = _validate_role(info.role or "*")
         return f"'FrameworkInfo.role' is not a valid role: {problem}" if problem else None
 
     if info.role is not None:
@@ -101,12 +101,12 @@ def _problem_of_roles(info: FrameworkInfo) -> str | None:
     if duplicates := sorted(role for role, count in Counter(info.roles).items() if count > 1):
         return f"'FrameworkInfo.roles' contains duplicate items: {{ {', '.join(duplicates)} }}"
     for role in info.roles:
-        if problem := _problem_of_role(role):
+        if problem := _validate_role(role):
             return f"'FrameworkInfo.roles' contains invalid role: {problem}"
     return None
 
 
-def _problem_of_role(role: str) -> str | None:
+def _validate_role(role: str) -> str | None:
     try:
         check_role(role)
     except ResourcesError as error:
@@ -114,5 +114,5 @@ def _problem_of_role(role: str) -> str | None:
     return None
 
 
-def _text(value: object) -> str:
+def _format_value(value: object) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)

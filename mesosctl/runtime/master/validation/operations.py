@@ -14,14 +14,14 @@ from mesosctl.runtime.master.records import MasterOffer as OfferRecord
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.resources import Resources, ResourcesError
-from mesosctl.runtime.resources.amounts import LARGEST, thousandths
+from mesosctl.runtime.resources.amounts import LARGEST, to_thousandths
 
 _Type = Offer.Operation.Type
 _LONGEST_FILE_NAME = 255
 Problem = str | None
 
 
-def problem_of_offers(ids: Sequence[str], offers: Mapping[str, OfferRecord], framework: Framework) -> str | None:
+def validate_offers(ids: Sequence[str], offers: Mapping[str, OfferRecord], framework: Framework) -> str | None:
     """Return why the framework cannot accept the offers with these ids together, or None.
 
     `offers` has all of the master's outstanding offers. The accepted ones must be distinct, outstanding, made to this
@@ -60,7 +60,7 @@ def problem_of_offers(ids: Sequence[str], offers: Mapping[str, OfferRecord], fra
     return None
 
 
-def problem_of_operation(operation: Offer.Operation, framework: Framework | None, agent: RegisteredAgent) -> Problem:
+def validate_operation(operation: Offer.Operation, framework: Framework | None, agent: RegisteredAgent) -> Problem:
     """Return what is wrong with RESERVE, UNRESERVE, CREATE, DESTROY, GROW_VOLUME or SHRINK_VOLUME, or None.
 
     `framework` is None if an operator requests the operation. In a framework's operation, the resources must have
@@ -69,37 +69,37 @@ def problem_of_operation(operation: Offer.Operation, framework: Framework | None
     try:
         match operation.type:
             case _Type.RESERVE if operation.reserve:
-                return _problem_of_reserve(operation.reserve, framework)
+                return _validate_reserve(operation.reserve, framework)
             case _Type.UNRESERVE if operation.unreserve:
-                return _problem_of_unreserve(operation.unreserve)
+                return _validate_unreserve(operation.unreserve)
             case _Type.CREATE if operation.create:
-                return _problem_of_create(operation.create, framework, agent)
+                return _validate_create(operation.create, framework, agent)
             case _Type.DESTROY if operation.destroy:
-                return _problem_of_destroy(operation.destroy, agent)
+                return _validate_destroy(operation.destroy, agent)
             case _Type.GROW_VOLUME if operation.grow_volume:
-                return _problem_of_grow(operation.grow_volume)
+                return _validate_grow(operation.grow_volume)
             case _Type.SHRINK_VOLUME if operation.shrink_volume:
-                return _problem_of_shrink(operation.shrink_volume)
+                return _validate_shrink(operation.shrink_volume)
     except ResourcesError as error:
         return f"Invalid resources: Invalid resources: {error}"
     return None
 
 
-def _problem_of_reserve(reserve: Offer.Operation.Reserve, framework: Framework | None) -> Problem:
+def _validate_reserve(reserve: Offer.Operation.Reserve, framework: Framework | None) -> Problem:
     """Validate a RESERVE, which creates dynamic reservations, or changes those given in `source`.
 
     A framework may reserve resources only for the role that they were offered to, and that must be one of its roles. An
     operator (`framework` is None) may reserve only resources that are not allocated to any role.
     """
-    source, target = Resources.of(reserve.source), Resources.of(reserve.resources)
+    source, target = Resources.from_messages(reserve.source), Resources.from_messages(reserve.resources)
     if source and source.to_unreserved() != target.to_unreserved():
         return (
             "Source and target resources should refer to identical resource quantities:"
             f" {source.to_unreserved()} vs. {target.to_unreserved()}"
         )
 
-    for resource in _each(reserve.resources):
-        if problem := _problem_unless_dynamic(resource):
+    for resource in _parse_separately(reserve.resources):
+        if problem := _validate_dynamically_reserved(resource):
             return problem
         if framework is None:
             if resource.allocations():
@@ -123,10 +123,10 @@ def _problem_of_reserve(reserve: Offer.Operation.Reserve, framework: Framework |
     return None
 
 
-def _problem_of_unreserve(unreserve: Offer.Operation.Unreserve) -> Problem:
+def _validate_unreserve(unreserve: Offer.Operation.Unreserve) -> Problem:
     """Validate an UNRESERVE: each resource must be dynamically reserved, and must not be a persistent volume."""
-    for resource in _each(unreserve.resources):
-        if problem := _problem_unless_dynamic(resource):
+    for resource in _parse_separately(unreserve.resources):
+        if problem := _validate_dynamically_reserved(resource):
             return problem
         if resource.persistent_volumes():
             return (
@@ -136,18 +136,18 @@ def _problem_of_unreserve(unreserve: Offer.Operation.Unreserve) -> Problem:
     return None
 
 
-def _problem_of_create(create: Offer.Operation.Create, framework: Framework | None, agent: RegisteredAgent) -> Problem:
+def _validate_create(create: Offer.Operation.Create, framework: Framework | None, agent: RegisteredAgent) -> Problem:
     """Validate a CREATE of persistent volumes.
 
     Each volume needs an id that is unique within its role on the agent. A framework needs the SHARED_RESOURCES
     capability to create a shared volume.
     """
-    if problem := _problem_of_volumes(create.volumes):
+    if problem := _validate_volumes(create.volumes):
         return problem
 
-    taken_keys = {_volume_key(resource) for resource in agent.checkpointed}
+    taken_keys = {_get_volume_key(resource) for resource in agent.checkpointed}
     for volume in create.volumes:
-        if (key := _volume_key(volume)) in taken_keys:
+        if (key := _get_volume_key(volume)) in taken_keys:
             return f"Persistence ID '{key[1]}' is not unique"
         taken_keys.add(key)
 
@@ -159,80 +159,80 @@ def _problem_of_create(create: Offer.Operation.Create, framework: Framework | No
 
         if volume.shared and framework and not framework.can(Capability.SHARED_RESOURCES):
             return (
-                f"Create volume operation for '{Resources.of([volume])}' has been attempted by framework"
+                f"Create volume operation for '{Resources.from_messages([volume])}' has been attempted by framework"
                 f" '{framework.id}' with no SHARED_RESOURCES capability"
             )
     return None
 
 
-def _problem_of_destroy(destroy: Offer.Operation.Destroy, agent: RegisteredAgent) -> Problem:
+def _validate_destroy(destroy: Offer.Operation.Destroy, agent: RegisteredAgent) -> Problem:
     """Validate a DESTROY: each volume must exist on the agent, and no task or executor may be using it."""
-    if problem := _problem_of_volumes(destroy.volumes):
+    if problem := _validate_volumes(destroy.volumes):
         return problem
-    for volume in _each(destroy.volumes):
-        if not agent.total.contains(volume.unallocated()):
+    for volume in _parse_separately(destroy.volumes):
+        if not agent.total.contains(volume.to_unallocated()):
             return "Persistent volumes not found"
-        if any(used.unallocated().contains(volume.unallocated()) for used in agent.used.values()):
+        if any(used.to_unallocated().contains(volume.to_unallocated()) for used in agent.used.values()):
             return "Persistent volumes in use"
     return None
 
 
-def _problem_of_grow(grow: Offer.Operation.GrowVolume) -> Problem:
+def _validate_grow(grow: Offer.Operation.GrowVolume) -> Problem:
     """Validate a GROW_VOLUME, which adds disk space to a persistent volume that is not shared."""
     for name, resource in (("volume", grow.volume), ("addition", grow.addition)):
         try:
-            Resources.of([resource])
+            Resources.from_messages([resource])
         except ResourcesError as error:
             return f"Invalid resource in the 'GrowVolume.{name}' field: {error}"
-    if not Resources.of([grow.addition]):
+    if not Resources.from_messages([grow.addition]):
         return "The size of 'GrowVolume.addition' field must be greater than zero"
 
     if grow.volume.provider_id:
         return "Growing a volume from a resource provider is not supported"
-    if problem := _problem_of_volumes([grow.volume]):
+    if problem := _validate_volumes([grow.volume]):
         return f"Invalid persistent volume in the 'GrowVolume.volume' field: {problem}"
     if grow.volume.shared:
         return "Growing a shared persistent volume is not supported"
 
     # The two merge into a single entry only if they are the same kind of disk, with the same reservation.
-    grown_disk = Resources.of([grow.volume]).without_volumes() + Resources.of([grow.addition])
+    grown_disk = Resources.from_messages([grow.volume]).without_volumes() + Resources.from_messages([grow.addition])
     if len(grown_disk.items()) != 1:
         return "Incompatible resources in the 'GrowVolume.volume' and 'GrowVolume.addition' fields"
     return None
 
 
-def _problem_of_shrink(shrink: Offer.Operation.ShrinkVolume) -> Problem:
+def _validate_shrink(shrink: Offer.Operation.ShrinkVolume) -> Problem:
     """Validate a SHRINK_VOLUME, which takes some, but not all, of the disk space from a persistent volume.
 
     The volume must not be shared, belong to a resource provider, or be on a MOUNT disk.
     """
     try:
-        volume = Resources.of([shrink.volume])
+        volume = Resources.from_messages([shrink.volume])
     except ResourcesError as error:
         return f"Invalid resource in the 'ShrinkVolume.volume' field: {error}"
 
     if not abs(shrink.subtract.value) < LARGEST:
         return "Invalid value of 'ShrinkVolume.subtract'"
-    if thousandths(shrink.subtract.value) <= 0:
+    if to_thousandths(shrink.subtract.value) <= 0:
         return "Value of 'ShrinkVolume.subtract' must be greater than zero"
     if shrink.volume.scalar and shrink.volume.scalar.value <= shrink.subtract.value:
         return "Value of 'ShrinkVolume.subtract' must be smaller than volume's size"
 
     if shrink.volume.provider_id:
         return "Shrinking a volume from a resource provider is not supported"
-    if problem := _problem_of_volumes([shrink.volume]):
+    if problem := _validate_volumes([shrink.volume]):
         return f"Invalid persistent volume in the 'ShrinkVolume.volume' field: {problem}"
-    if volume.shared():
+    if volume.select_shared():
         return "Shrinking a shared persistent volume is not supported"
     if shrink.volume.disk and shrink.volume.disk.source and shrink.volume.disk.source.mount:
         return "Shrinking a volume on a MOUNT disk is not supported"
     return None
 
 
-def _problem_of_volumes(volumes: Iterable[Resource]) -> Problem:
+def _validate_volumes(volumes: Iterable[Resource]) -> Problem:
     """Require that each resource is a writable persistent volume on reserved disk, without a host path."""
     for volume in volumes:
-        disk, resources = volume.disk, Resources.of([volume])
+        disk, resources = volume.disk, Resources.from_messages([volume])
         if disk is None:
             return f"Not a persistent volume: Resource {resources} does not have DiskInfo"
         if disk.persistence is None:
@@ -243,12 +243,12 @@ def _problem_of_volumes(volumes: Iterable[Resource]) -> Problem:
             return "Not a persistent volume: Read-only persistent volume not supported"
         if disk.volume.host_path is not None:
             return "Expecting 'host_path' to be unset for persistent volume"
-        if resources.unreserved():
+        if resources.select_unreserved():
             return "Persistent volumes cannot be created from unreserved resources"
     return None
 
 
-def _problem_unless_dynamic(resource: Resources) -> Problem:
+def _validate_dynamically_reserved(resource: Resources) -> Problem:
     return (
         None
         if all(kind.dynamic for kind, _ in resource.items())
@@ -256,12 +256,12 @@ def _problem_unless_dynamic(resource: Resources) -> Problem:
     )
 
 
-def _each(resources: Iterable[Resource]) -> list[Resources]:
+def _parse_separately(resources: Iterable[Resource]) -> list[Resources]:
     """Return a separate `Resources` for each message. Raises ResourcesError if a message is invalid."""
-    return [Resources.of([resource]) for resource in resources]
+    return [Resources.from_messages([resource]) for resource in resources]
 
 
-def _volume_key(resource: Resource) -> tuple[str, str]:
+def _get_volume_key(resource: Resource) -> tuple[str, str]:
     """Return the role and the persistence id of a volume. This pair is unique on an agent."""
-    role = next(iter(Resources.of([resource]).reservations()), "*")
+    role = next(iter(Resources.from_messages([resource]).reservations()), "*")
     return role, resource.disk.persistence.id if resource.disk and resource.disk.persistence else ""

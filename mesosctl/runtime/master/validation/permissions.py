@@ -24,7 +24,7 @@ _ACTION_PHRASES = {
 """The words for each ACL action in a "Not authorized to …" message."""
 
 
-def needed(operation: Offer.Operation) -> Iterator[tuple[str, str]]:
+def list_required_permissions(operation: Offer.Operation) -> Iterator[tuple[str, str]]:
     """Yield the (action, object) pairs that the ACLs must allow for an operation.
 
     For reserving, creating and resizing, the object is the resource's role. For unreserving and destroying, it is the
@@ -35,41 +35,41 @@ def needed(operation: Offer.Operation) -> Iterator[tuple[str, str]]:
             # A RESERVE with a source replaces existing reservations, so the caller must be allowed to remove those.
             for resource in operation.reserve.source:
                 if resource.reservations or resource.reservation:
-                    yield "unreserve_resources", _reserved_by(resource)
+                    yield "unreserve_resources", _get_reservation_principal(resource)
             for resource in operation.reserve.resources:
-                yield "reserve_resources", _role(resource)
+                yield "reserve_resources", _get_reserved_role(resource)
         case _Type.UNRESERVE if operation.unreserve:
             for resource in operation.unreserve.resources:
-                yield "unreserve_resources", _reserved_by(resource)
+                yield "unreserve_resources", _get_reservation_principal(resource)
         case _Type.CREATE if operation.create:
             for resource in operation.create.volumes:
-                yield "create_volumes", _role(resource)
+                yield "create_volumes", _get_reserved_role(resource)
         case _Type.DESTROY if operation.destroy:
             for resource in operation.destroy.volumes:
-                yield "destroy_volumes", _created_by(resource)
+                yield "destroy_volumes", _get_volume_principal(resource)
         case _Type.GROW_VOLUME if operation.grow_volume:
-            yield "resize_volumes", _role(operation.grow_volume.volume)
+            yield "resize_volumes", _get_reserved_role(operation.grow_volume.volume)
         case _Type.SHRINK_VOLUME if operation.shrink_volume:
-            yield "resize_volumes", _role(operation.shrink_volume.volume)
+            yield "resize_volumes", _get_reserved_role(operation.shrink_volume.volume)
 
 
-def static_roles(resources: Iterable[Resource]) -> set[str]:
+def collect_reserved_roles(resources: Iterable[Resource]) -> set[str]:
     """Return the roles for which `resources` are reserved.
 
     For the resources that an agent declares when it registers, these are the roles of its static reservations.
     """
-    return {_role(resource) for resource in resources} - {"*"}
+    return {_get_reserved_role(resource) for resource in resources} - {"*"}
 
 
-def problem_of_permission(operation: Offer.Operation, permit: Permit) -> str | None:
+def validate_permission(operation: Offer.Operation, permit: Permit) -> str | None:
     """Return an error message if the ACLs do not allow a framework this operation, or None if they do."""
-    for action, value in needed(operation):
+    for action, value in list_required_permissions(operation):
         if not permit.allows(action, value):
             return f"Not authorized to {_ACTION_PHRASES[action]} as '{permit.principal or 'ANY'}'"
     return None
 
 
-def problem_of_maker(operation: Offer.Operation, principal: str | None) -> str | None:
+def validate_creator(operation: Offer.Operation, principal: str | None) -> str | None:
     """Return an error message if a new reservation or volume is not marked with the caller's principal, or None.
 
     `principal` is None if the caller's principal is unknown. Nothing is checked then.
@@ -79,7 +79,7 @@ def problem_of_maker(operation: Offer.Operation, principal: str | None) -> str |
 
     reserved = operation.reserve.resources if operation.reserve else ()
     for resource in reserved:
-        if (named_principal := _reserved_by(resource)) != principal:
+        if (named_principal := _get_reservation_principal(resource)) != principal:
             return (
                 f"A reserve operation was attempted by principal '{principal}', but there is a reserved resource in the"
                 f" request with principal '{named_principal}' set in `ReservationInfo`"
@@ -87,7 +87,7 @@ def problem_of_maker(operation: Offer.Operation, principal: str | None) -> str |
 
     volumes = operation.create.volumes if operation.create else ()
     for volume in volumes:
-        if (named_principal := _created_by(volume)) != principal:
+        if (named_principal := _get_volume_principal(volume)) != principal:
             return (
                 f"Create volume operation has been attempted by principal '{principal}', but there is a volume in the"
                 f" operation with principal '{named_principal}' set in `DiskInfo`"
@@ -95,18 +95,18 @@ def problem_of_maker(operation: Offer.Operation, principal: str | None) -> str |
     return None
 
 
-def _role(resource: Resource) -> str:
+def _get_reserved_role(resource: Resource) -> str:
     """Return the role of a resource's last, most specific reservation, or "*" if it is unreserved."""
     return (resource.reservations[-1].role if resource.reservations else resource.role) or "*"
 
 
-def _reserved_by(resource: Resource) -> str:
+def _get_reservation_principal(resource: Resource) -> str:
     """Return the principal who made a resource's last reservation, or "" if none is recorded."""
     reservation = resource.reservations[-1] if resource.reservations else resource.reservation
     return (reservation.principal if reservation else None) or ""
 
 
-def _created_by(resource: Resource) -> str:
+def _get_volume_principal(resource: Resource) -> str:
     """Return the principal who created a persistent volume, or "" if none is recorded."""
     persistence = resource.disk.persistence if resource.disk else None
     return (persistence.principal if persistence else None) or ""

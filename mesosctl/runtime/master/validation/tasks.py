@@ -10,15 +10,15 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from mesosctl.runtime.master.records import NOTHING, Framework, RegisteredAgent, resources_of
-from mesosctl.runtime.master.validation.checks import problem_of_check, problem_of_health_check
-from mesosctl.runtime.master.validation.frameworks import problem_of_id
+from mesosctl.runtime.master.validation.checks import validate_check, validate_health_check
+from mesosctl.runtime.master.validation.frameworks import validate_id
 from mesosctl.runtime.protocol.basics import Secret
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Environment
 from mesosctl.runtime.protocol.resources import Image, Resource, Volume
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo
 from mesosctl.runtime.resources import Resources, ResourcesError
-from mesosctl.runtime.task_fields import Place, place_of, refused_field
+from mesosctl.runtime.task_fields import Place, describe_unsupported_field, place_of
 
 _LEAST_CPUS = 0.01
 _LEAST_MEM_MB = 32.0
@@ -31,13 +31,13 @@ Linux does not start a program that has a longer variable (MAX_ARG_STRLEN).
 Problem = str | None
 
 
-def problem_of_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent, offered: Resources) -> Problem:
+def validate_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent, offered: Resources) -> Problem:
     """Return what is wrong with a task in a LAUNCH operation, or None.
 
     The task must have either a command or a custom executor, and must fit into `offered` together with that executor.
     The caller must have set `allocation_info` on the task's resources.
     """
-    if problem := _problem_of_any_task(task, framework, agent):
+    if problem := _validate_common_fields(task, framework, agent):
         return problem
     if (task.executor is None) == (task.command is None):
         return "Task should have at least one (but not both) of CommandInfo or ExecutorInfo present"
@@ -45,15 +45,15 @@ def problem_of_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent
     total = resources_of(task.resources)
     executor = task.executor
     if executor is not None:
-        if problem := _problem_of_executor(executor, framework, agent):
+        if problem := _validate_executor(executor, framework, agent):
             return problem
         if executor.type not in (None, ExecutorInfo.Type.CUSTOM):
             return "'ExecutorInfo.type' must be 'CUSTOM'"
         if executor.command is None:
             return "'ExecutorInfo.command' must be set"
-        if resources_of(executor.resources).shared():
+        if resources_of(executor.resources).select_shared():
             return f"Executor resources {resources_of(executor.resources)} should not contain any shared resources"
-        total += executor_share(executor, framework, agent)
+        total += compute_executor_resources(executor, framework, agent)
     if not offered.contains(total):
         return f"Total resources {total} required by task and its executor is more than available {offered}"
 
@@ -61,10 +61,10 @@ def problem_of_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent
     if linux and not linux.share_cgroups:
         return "Only tasks in a task group may have 'share_cgroups' set to 'false'"
     # A custom executor decides for itself which fields of a task it supports.
-    return None if executor else refused_field(task, place_of(task.container), "TaskInfo")
+    return None if executor else describe_unsupported_field(task, place_of(task.container), "TaskInfo")
 
 
-def problem_of_group(
+def validate_task_group(
     tasks: Sequence[TaskInfo], executor: ExecutorInfo, framework: Framework, agent: RegisteredAgent, offered: Resources
 ) -> Problem:
     """Return what is wrong with the tasks or the executor of a LAUNCH_GROUP operation, or None.
@@ -73,10 +73,10 @@ def problem_of_group(
     `offered`.
     """
     for task in tasks:
-        if problem := _problem_of_any_task(task, framework, agent) or _problem_of_member(task):
+        if problem := _validate_common_fields(task, framework, agent) or _validate_group_member(task):
             return f"Task '{task.task_id.value}' is invalid: {problem}"
 
-    if problem := _problem_of_executor(executor, framework, agent):
+    if problem := _validate_executor(executor, framework, agent):
         return problem
     if executor.type is None:
         return "'ExecutorInfo.type' must be set"
@@ -91,42 +91,46 @@ def problem_of_group(
                 f"The `ExecutorInfo` of task '{task.task_id.value}' is different from"
                 f" executor '{executor.executor_id.value}'"
             )
-        if executor.type is ExecutorInfo.Type.DEFAULT and (problem := refused_field(task, Place.POD, "TaskInfo")):
+        if executor.type is ExecutorInfo.Type.DEFAULT and (
+            problem := describe_unsupported_field(task, Place.POD, "TaskInfo")
+        ):
             return f"Task '{task.task_id.value}' is invalid: {problem}"
 
-    if problem := _problem_of_least(executor):
+    if problem := _validate_minimum_resources(executor):
         return problem
-    total = sum((resources_of(task.resources) for task in tasks), executor_share(executor, framework, agent))
+    total = sum(
+        (resources_of(task.resources) for task in tasks), compute_executor_resources(executor, framework, agent)
+    )
     if not offered.contains(total):
         return f"Total resources {total} required by task group and its executor are more than available {offered}"
     return None
 
 
-def executor_share(executor: ExecutorInfo, framework: Framework, agent: RegisteredAgent) -> Resources:
+def compute_executor_resources(executor: ExecutorInfo, framework: Framework, agent: RegisteredAgent) -> Resources:
     """Return the resources that a launch needs for its executor: none if it is already running."""
     if (framework.id, executor.executor_id.value) in agent.executors:
         return NOTHING
     return resources_of(executor.resources)
 
 
-def _problem_of_any_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent) -> Problem:
+def _validate_common_fields(task: TaskInfo, framework: Framework, agent: RegisteredAgent) -> Problem:
     """Run the checks that apply both to a single task and to a member of a task group, and return the first problem."""
     checks: tuple[Callable[[], Problem], ...] = (
-        lambda: problem_of_id(task.task_id.value),
-        lambda: _problem_of_uniqueness(task, framework),
-        lambda: _problem_of_agent(task, agent),
-        lambda: _problem_of_times(task),
-        lambda: _prefixed("Task uses invalid check: ", problem_of_check(task.check) if task.check else None),
-        lambda: _prefixed(
+        lambda: validate_id(task.task_id.value),
+        lambda: _validate_unique_id(task, framework),
+        lambda: _validate_agent_id(task, agent),
+        lambda: _validate_durations(task),
+        lambda: _add_prefix("Task uses invalid check: ", validate_check(task.check) if task.check else None),
+        lambda: _add_prefix(
             "Task uses invalid health check: ",
-            problem_of_health_check(task.health_check) if task.health_check else None,
+            validate_health_check(task.health_check) if task.health_check else None,
         ),
         lambda: "Task uses no resources" if not task.resources else None,
-        lambda: _problem_of_resources(task.resources, "Task", "task"),
-        lambda: _prefixed("Task's `CommandInfo` is invalid: ", _problem_of_command(task.command)),
-        lambda: _prefixed("Task's `ContainerInfo` is invalid: ", _problem_of_container(task.container)),
-        lambda: _problem_of_limits(task, agent),
-        lambda: _problem_of_release(task, agent),
+        lambda: _validate_resources(task.resources, "Task", "task"),
+        lambda: _add_prefix("Task's `CommandInfo` is invalid: ", _validate_command(task.command)),
+        lambda: _add_prefix("Task's `ContainerInfo` is invalid: ", _validate_container(task.container)),
+        lambda: _validate_limits(task, agent),
+        lambda: _validate_agent_supports_secrets(task, agent),
     )
 
     for check in checks:
@@ -135,11 +139,11 @@ def _problem_of_any_task(task: TaskInfo, framework: Framework, agent: Registered
     return None
 
 
-def _prefixed(prefix: str, problem: Problem) -> Problem:
+def _add_prefix(prefix: str, problem: Problem) -> Problem:
     return f"{prefix}{problem}" if problem else None
 
 
-def _problem_of_uniqueness(task: TaskInfo, framework: Framework) -> Problem:
+def _validate_unique_id(task: TaskInfo, framework: Framework) -> Problem:
     if task.task_id.value in framework.tasks:
         return f"Task has duplicate ID: {task.task_id.value}"
     if task.task_id.value in framework.unreachable:
@@ -147,13 +151,13 @@ def _problem_of_uniqueness(task: TaskInfo, framework: Framework) -> Problem:
     return None
 
 
-def _problem_of_agent(task: TaskInfo, agent: RegisteredAgent) -> Problem:
+def _validate_agent_id(task: TaskInfo, agent: RegisteredAgent) -> Problem:
     if task.agent_id.value == agent.id:
         return None
     return f"Task uses invalid agent {task.agent_id.value} while agent {agent.id} is expected"
 
 
-def _problem_of_times(task: TaskInfo) -> Problem:
+def _validate_durations(task: TaskInfo) -> Problem:
     grace = task.kill_policy.grace_period if task.kill_policy else None
     if grace and grace.nanoseconds < 0:
         return "Task's 'kill_policy.grace_period' must be non-negative"
@@ -162,7 +166,7 @@ def _problem_of_times(task: TaskInfo) -> Problem:
     return None
 
 
-def _problem_of_resources(resources: tuple[Resource, ...], owner: str, lowercase_owner: str) -> Problem:
+def _validate_resources(resources: tuple[Resource, ...], owner: str, lowercase_owner: str) -> Problem:
     """Require valid resources that are allocated to one role, and that do not mix revocable and non-revocable.
 
     `owner` is "Task" or "Executor" for the messages, and `lowercase_owner` is the same word in lower case.
@@ -189,7 +193,7 @@ def _problem_of_resources(resources: tuple[Resource, ...], owner: str, lowercase
     return None
 
 
-def _problem_of_command(command: CommandInfo | None) -> Problem:
+def _validate_command(command: CommandInfo | None) -> Problem:
     """Validate the environment variables of a command. Each needs either a value or a secret, as its type says."""
     variables = command.environment.variables if command and command.environment else ()
     for variable in variables:
@@ -204,12 +208,12 @@ def _problem_of_command(command: CommandInfo | None) -> Problem:
         if getattr(variable, forbidden) is not None:
             return f"Environment variable '{variable.name}' of type '{variable.type}' must not have a {forbidden} set"
 
-        if problem := _problem_of_variable(variable):
+        if problem := _validate_variable(variable):
             return f"Environment variable {variable.name[:100]!r} {problem}"
     return None
 
 
-def _problem_of_variable(variable: Environment.Variable) -> Problem:
+def _validate_variable(variable: Environment.Variable) -> Problem:
     """Return why no program can be started with this environment variable, or None.
 
     The result is the end of a sentence about the variable. It never contains the value, which may be a secret.
@@ -220,7 +224,7 @@ def _problem_of_variable(variable: Environment.Variable) -> Problem:
     if variable.secret is None:
         value = (variable.value or "").encode()
     elif variable.secret.value is None:
-        return _problem_of_secret(variable.secret)
+        return _validate_secret(variable.secret)
     else:
         value = variable.secret.value.data
         if value.decode(errors="ignore").encode() != value:
@@ -233,11 +237,11 @@ def _problem_of_variable(variable: Environment.Variable) -> Problem:
     return None
 
 
-def _problem_of_secret(secret: Secret | None) -> Problem:
+def _validate_secret(secret: Secret | None) -> Problem:
     return None if secret and (secret.value or secret.reference) else "has a secret without a value"
 
 
-def _problem_of_container(container: ContainerInfo | None) -> Problem:
+def _validate_container(container: ContainerInfo | None) -> Problem:
     """Require the Docker settings that a container's type or image needs, and a secret for each secret volume."""
     if container and container.type is ContainerInfo.Type.DOCKER and container.docker is None:
         return "DockerInfo 'docker' is not set for DOCKER typed ContainerInfo"
@@ -248,21 +252,21 @@ def _problem_of_container(container: ContainerInfo | None) -> Problem:
 
     for volume in container.volumes if container else ():
         is_secret = volume.source and volume.source.type is Volume.Source.Type.SECRET
-        if volume.source and is_secret and (problem := _problem_of_secret(volume.source.secret)):
+        if volume.source and is_secret and (problem := _validate_secret(volume.source.secret)):
             return f"The volume at '{volume.container_path}' {problem}"
     return None
 
 
-def _handles_limits(agent: RegisteredAgent) -> bool:
+def _supports_limits(agent: RegisteredAgent) -> bool:
     return any(capability.type is AgentInfo.Capability.Type.TASK_RESOURCE_LIMITS for capability in agent.capabilities)
 
 
-def _problem_of_release(task: TaskInfo, agent: RegisteredAgent) -> Problem:
+def _validate_agent_supports_secrets(task: TaskInfo, agent: RegisteredAgent) -> Problem:
     """Reject a task with secret environment variables if the agent is too old to pass them on.
 
     Such an agent would start the task without them. It is recognized by its lack of the capability for resource limits.
     """
-    if _handles_limits(agent):
+    if _supports_limits(agent):
         return None
     for command in (task.command, task.executor.command if task.executor else None):
         for variable in command.environment.variables if command and command.environment else ():
@@ -271,11 +275,11 @@ def _problem_of_release(task: TaskInfo, agent: RegisteredAgent) -> Problem:
     return None
 
 
-def _problem_of_limits(task: TaskInfo, agent: RegisteredAgent) -> Problem:
+def _validate_limits(task: TaskInfo, agent: RegisteredAgent) -> Problem:
     """Validate a task's resource limits, which say how far it may exceed the CPUs and memory that it requests."""
     if not task.limits:
         return None
-    if not _handles_limits(agent):
+    if not _supports_limits(agent):
         return "Agent is not capable of handling task resource limits"
     if task.limits.keys() - {"cpus", "mem"}:
         return "Only cpus and mem may be included in a task's resource limits"
@@ -292,7 +296,7 @@ def _problem_of_limits(task: TaskInfo, agent: RegisteredAgent) -> Problem:
     return None
 
 
-def _problem_of_executor_type(executor: ExecutorInfo) -> Problem:
+def _validate_executor_type(executor: ExecutorInfo) -> Problem:
     """Require a command for a custom executor. Forbid a command, Docker or an image for the default executor."""
     if executor.type is ExecutorInfo.Type.DEFAULT:
         if executor.command is not None:
@@ -306,21 +310,21 @@ def _problem_of_executor_type(executor: ExecutorInfo) -> Problem:
     return None
 
 
-def _problem_of_executor(executor: ExecutorInfo, framework: Framework, agent: RegisteredAgent) -> Problem:
+def _validate_executor(executor: ExecutorInfo, framework: Framework, agent: RegisteredAgent) -> Problem:
     """Validate the executor of a task or task group: its type, id, command, container, framework and resources.
 
     If an executor with this id already runs on the agent, the two definitions must be identical. Fields that this
     runtime does not support are rejected.
     """
-    if problem := _problem_of_executor_type(executor):
+    if problem := _validate_executor_type(executor):
         return problem
-    if problem := problem_of_id(executor.executor_id.value):
+    if problem := validate_id(executor.executor_id.value):
         return problem
     if executor.shutdown_grace_period and executor.shutdown_grace_period.nanoseconds < 0:
         return "ExecutorInfo's 'shutdown_grace_period' must be non-negative"
-    if problem := _problem_of_command(executor.command):
+    if problem := _validate_command(executor.command):
         return f"Executor's `CommandInfo` is invalid: {problem}"
-    if problem := _problem_of_container(executor.container):
+    if problem := _validate_container(executor.container):
         return f"Executor's `ContainerInfo` is invalid: {problem}"
 
     if executor.framework_id is None:
@@ -331,16 +335,16 @@ def _problem_of_executor(executor: ExecutorInfo, framework: Framework, agent: Re
             f" vs Expected: {framework.id})"
         )
 
-    if problem := _problem_of_resources(executor.resources, "Executor", "executor"):
+    if problem := _validate_resources(executor.resources, "Executor", "executor"):
         return problem
 
     running = agent.executors.get((framework.id, executor.executor_id.value))
     if running and running.info != executor:
         return "ExecutorInfo is not compatible with existing ExecutorInfo with same ExecutorID."
-    return refused_field(executor, place_of(executor.container), "ExecutorInfo")
+    return describe_unsupported_field(executor, place_of(executor.container), "ExecutorInfo")
 
 
-def _problem_of_member(task: TaskInfo) -> Problem:
+def _validate_group_member(task: TaskInfo) -> Problem:
     """Apply the additional rules for a task in a task group: no Docker, and limits only with its own cgroups."""
     if task.container and task.container.type is ContainerInfo.Type.DOCKER:
         return "Docker ContainerInfo is not supported on the task"
@@ -353,7 +357,7 @@ def _problem_of_member(task: TaskInfo) -> Problem:
     return None
 
 
-def _problem_of_least(executor: ExecutorInfo) -> Problem:
+def _validate_minimum_resources(executor: ExecutorInfo) -> Problem:
     """Require that the executor of a task group has the minimum of CPUs and memory, and some disk."""
     resources = resources_of(executor.resources)
     for name, word, minimum in (("cpus", "CPUs", _LEAST_CPUS), ("mem", "memory", _LEAST_MEM_MB)):

@@ -8,14 +8,14 @@ from __future__ import annotations
 from typing import Any
 
 from mesosctl.runtime.master.records import NOTHING, RegisteredAgent
-from mesosctl.runtime.master.views.frameworks import offered
-from mesosctl.runtime.resources import Form, Resources, summary
+from mesosctl.runtime.master.views.frameworks import sum_offered_resources
+from mesosctl.runtime.resources import Form, Resources, summarize_resources
 from mesosctl.runtime.views import attributes_view, reservations_view
 
 Json = dict[str, Any]
 
 
-def agent_view(agent: RegisteredAgent) -> Json:
+def make_agent_view(agent: RegisteredAgent) -> Json:
     """Return an agent's entry in `/state`: its identity, a summary of its resources, and whether it is draining."""
     view: Json = {
         "id": agent.id,
@@ -31,11 +31,11 @@ def agent_view(agent: RegisteredAgent) -> Json:
         view["domain"] = agent.info.domain
 
     view |= {
-        "resources": summary(agent.total),
-        "used_resources": summary(_used(agent)),
-        "offered_resources": summary(offered(agent.offers.values())),
+        "resources": summarize_resources(agent.total),
+        "used_resources": summarize_resources(_sum_used_resources(agent)),
+        "offered_resources": summarize_resources(sum_offered_resources(agent.offers.values())),
         "reserved_resources": reservations_view(agent.total),
-        "unreserved_resources": summary(agent.total.unreserved()),
+        "unreserved_resources": summarize_resources(agent.total.select_unreserved()),
         "active": agent.active,
         "deactivated": agent.restriction is not None,
         "version": agent.version,
@@ -49,22 +49,24 @@ def agent_view(agent: RegisteredAgent) -> Json:
     return view
 
 
-def recovered_agent_view(agent: RegisteredAgent) -> Json:
+def make_recovered_agent_view(agent: RegisteredAgent) -> Json:
     """Return the short entry for an agent that is in the registry, but has not reregistered since a master failover."""
     shown_keys = ("domain", "id", "hostname", "port", "attributes")
-    return {name: value for name, value in agent_view(agent).items() if name in shown_keys}
+    return {name: value for name, value in make_agent_view(agent).items() if name in shown_keys}
 
 
-def full_agent_view(agent: RegisteredAgent) -> Json:
+def make_full_agent_view(agent: RegisteredAgent) -> Json:
     """Return an agent's entry in `/slaves`: the one in `/state`, plus its resources as complete Resource messages."""
     reservations = agent.total.reservations()
-    return agent_view(agent) | {
-        "reserved_resources_full": {role: reserved.messages(Form.ENDPOINT) for role, reserved in reservations.items()},
-        "unreserved_resources_full": agent.total.unreserved().messages(Form.ENDPOINT),
-        "used_resources_full": _used(agent).messages(Form.ENDPOINT),
-        "offered_resources_full": offered(agent.offers.values()).messages(Form.ENDPOINT),
+    return make_agent_view(agent) | {
+        "reserved_resources_full": {
+            role: reserved.to_messages(Form.ENDPOINT) for role, reserved in reservations.items()
+        },
+        "unreserved_resources_full": agent.total.select_unreserved().to_messages(Form.ENDPOINT),
+        "used_resources_full": _sum_used_resources(agent).to_messages(Form.ENDPOINT),
+        "offered_resources_full": sum_offered_resources(agent.offers.values()).to_messages(Form.ENDPOINT),
     }
 
 
-def _used(agent: RegisteredAgent) -> Resources:
+def _sum_used_resources(agent: RegisteredAgent) -> Resources:
     return sum(agent.used.values(), NOTHING)

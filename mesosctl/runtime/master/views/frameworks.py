@@ -7,22 +7,22 @@ from __future__ import annotations
 
 from typing import Any
 
-from mesosctl.runtime.http.pieces import Listed, at_once
+from mesosctl.runtime.http.pieces import Listed, map_at_once
 from mesosctl.runtime.master.records import Capability, Framework, MasterOffer
-from mesosctl.runtime.master.views.tasks import executor_view, task_view
-from mesosctl.runtime.resources import Resources, summary
+from mesosctl.runtime.master.views.tasks import make_executor_view, make_task_view
+from mesosctl.runtime.resources import Resources, summarize_resources
 
 Json = dict[str, Any]
 
 
-def framework_summary(framework: Framework) -> Json:
+def make_framework_summary(framework: Framework) -> Json:
     """Return a framework's entry in `/state-summary`. The caller adds the counts of its tasks."""
     info = framework.info
     view: Json = {
         "id": framework.id,
         "name": info.name,
-        "used_resources": summary(framework.used),
-        "offered_resources": summary(offered(framework.offers.values())),
+        "used_resources": summarize_resources(framework.used),
+        "offered_resources": summarize_resources(sum_offered_resources(framework.offers.values())),
         "capabilities": [capability.type for capability in info.capabilities if capability.type],
         "hostname": info.hostname or "",
         "webui_url": info.webui_url or "",
@@ -39,20 +39,20 @@ def framework_summary(framework: Framework) -> Json:
     return view
 
 
-def framework_view(framework: Framework, listed: Listed = at_once) -> Json:
+def make_framework_view(framework: Framework, listed: Listed = map_at_once) -> Json:
     """Return a framework's entry in `/state`: its summary, plus its settings, tasks, offers and executors.
 
     `listed` builds the long lists. The default builds them immediately; `Later` defers that until they are encoded.
     """
     info = framework.info
-    view = framework_summary(framework)
+    view = make_framework_summary(framework)
     view |= {
         "user": info.user,
         "failover_timeout": info.failover_timeout,
         "checkpoint": info.checkpoint,
         "registered_time": framework.registered,
         "unregistered_time": framework.unregistered,
-        "resources": summary(framework.used + offered(framework.offers.values())),
+        "resources": summarize_resources(framework.used + sum_offered_resources(framework.offers.values())),
     }
 
     if framework.reregistered:
@@ -63,11 +63,11 @@ def framework_view(framework: Framework, listed: Listed = at_once) -> Json:
         view["role"] = framework.roles[0]
 
     view |= {
-        "tasks": listed(task_view, framework.tasks.values()),
-        "unreachable_tasks": listed(task_view, framework.unreachable.values()),
-        "completed_tasks": listed(task_view, framework.completed),
-        "offers": listed(_offer_view, framework.offers.values()),
-        "executors": listed(executor_view, framework.executors.values()),
+        "tasks": listed(make_task_view, framework.tasks.values()),
+        "unreachable_tasks": listed(make_task_view, framework.unreachable.values()),
+        "completed_tasks": listed(make_task_view, framework.completed),
+        "offers": listed(_make_offer_view, framework.offers.values()),
+        "executors": listed(make_executor_view, framework.executors.values()),
         "offer_constraints": framework.offer_constraints,
     }
     if info.labels:
@@ -75,15 +75,15 @@ def framework_view(framework: Framework, listed: Listed = at_once) -> Json:
     return view
 
 
-def offered(offers: Any) -> Resources:
+def sum_offered_resources(offers: Any) -> Resources:
     return Resources.total(offer.resources for offer in offers)
 
 
-def _offer_view(offer: MasterOffer) -> Json:
+def _make_offer_view(offer: MasterOffer) -> Json:
     return {
         "id": offer.id,
         "framework_id": offer.framework_id,
         "allocation_info": {"role": offer.role},
         "slave_id": offer.agent_id,
-        "resources": summary(offer.resources),
+        "resources": summarize_resources(offer.resources),
     }

@@ -13,10 +13,10 @@ from operator import attrgetter
 from urllib.parse import quote
 
 from mesosctl.runtime.agent_protocol import TERMINAL
-from mesosctl.runtime.http.pieces import batches, in_turn, in_turns
+from mesosctl.runtime.http.pieces import batches, map_in_turns, run_in_turn
 from mesosctl.runtime.master.records import Framework, MasterTask
 from mesosctl.runtime.master.state import State
-from mesosctl.runtime.master.views.roles import held_below, total_in_turns
+from mesosctl.runtime.master.views.roles import sum_in_batches, sum_with_subroles
 from mesosctl.runtime.protocol.offers import Offer, OperationState
 from mesosctl.runtime.protocol.scheduler import Call, Event
 from mesosctl.runtime.protocol.tasks import TaskState
@@ -111,7 +111,7 @@ _OFFER_OUTCOMES = ("accepted", "declined", "rescinded", "sent")
 _ACTIVE_STATES = tuple(state for state in TaskState if state not in TERMINAL and state is not TaskState.TASK_UNKNOWN)
 
 
-async def metrics_view(state: State) -> dict[str, float]:
+async def collect_metrics(state: State) -> dict[str, float]:
     """Return the values of all the master's metrics by name.
 
     Tasks and resources are added up in small steps, so that a large cluster's metrics do not delay other requests.
@@ -123,34 +123,40 @@ async def metrics_view(state: State) -> dict[str, float]:
         framework_id, tasks = batch
         active[framework_id].update(map(_state_of, tasks))
 
-    await in_turns(count_states, _active_tasks(frameworks))
+    await map_in_turns(count_states, _batch_active_tasks(frameworks))
 
-    total = await total_in_turns(agent.total for agent in state.agents.values())
-    offers = await total_in_turns(offer.resources for offer in state.offers.values())
+    total = await sum_in_batches(agent.total for agent in state.agents.values())
+    offers = await sum_in_batches(offer.resources for offer in state.offers.values())
     used = Resources.total(framework.used for framework in frameworks)
     held = used + offers
 
-    def view() -> dict[str, float]:
-        sections = (_cluster(state, active.values()), _events(state), _resources(total, used, held))
+    def assemble_metrics() -> dict[str, float]:
+        sections = (
+            _collect_cluster_gauges(state, active.values()),
+            _collect_event_counters(state),
+            _collect_resource_metrics(total, used, held),
+        )
         metrics = {
             name: float(value)
-            for name, value in chain(*sections, _roles(state, total, held), _queues_and_timings(state))
+            for name, value in chain(
+                *sections, _collect_role_metrics(state, total, held), _collect_internal_metrics(state)
+            )
         }
         for framework in frameworks:
-            metrics |= _framework(framework, active[framework.id])
+            metrics |= _collect_framework_metrics(framework, active[framework.id])
         return metrics
 
-    return await in_turn(view)
+    return await run_in_turn(assemble_metrics)
 
 
-def _active_tasks(frameworks: Iterable[Framework]) -> Iterator[tuple[str, Sequence[MasterTask]]]:
+def _batch_active_tasks(frameworks: Iterable[Framework]) -> Iterator[tuple[str, Sequence[MasterTask]]]:
     """Yield the frameworks' current and unreachable tasks in batches, as (framework id, tasks)."""
     for framework in frameworks:
         tasks = (*framework.tasks.values(), *framework.unreachable.values())
         yield from ((framework.id, batch) for batch in batches(tasks, _BATCH_SIZE))
 
 
-def _cluster(state: State, active: Collection[Counter[TaskState]]) -> Iterator[tuple[str, float]]:
+def _collect_cluster_gauges(state: State, active: Collection[Counter[TaskState]]) -> Iterator[tuple[str, float]]:
     """Yield whether this master leads, its uptime, and the current numbers of agents, frameworks, offers and tasks.
 
     `active` has a counter for each framework, with the number of its tasks in each state.
@@ -178,7 +184,7 @@ def _cluster(state: State, active: Collection[Counter[TaskState]]) -> Iterator[t
         yield f"master/{task_state.lower().replace('task_', 'tasks_')}", sum(counts[task_state] for counts in active)
 
 
-def _events(state: State) -> Iterator[tuple[str, float]]:
+def _collect_event_counters(state: State) -> Iterator[tuple[str, float]]:
     """Yield the master's event counters since it started, with the totals of offer operations and of messages."""
     for name in dict.fromkeys((*_KNOWN_COUNTERS, *state.counters)):
         yield f"master/{name}", state.counters[name]
@@ -209,7 +215,7 @@ def _events(state: State) -> Iterator[tuple[str, float]]:
         yield f"master/messages_{name}", sum(state.counters[counter] for counter in counter_names)
 
 
-def _resources(total: Resources, used: Resources, held: Resources) -> Iterator[tuple[str, float]]:
+def _collect_resource_metrics(total: Resources, used: Resources, held: Resources) -> Iterator[tuple[str, float]]:
     """Yield how much of each resource the cluster has, and how much of it is in use.
 
     `held` is what frameworks use plus what they are currently offered.
@@ -224,25 +230,25 @@ def _resources(total: Resources, used: Resources, held: Resources) -> Iterator[t
             yield f"master/{name}{suffix}_used", part
             yield f"master/{name}{suffix}_percent", part / whole if whole else 0.0
 
-    held_amounts = held.quantities().floats()
-    for name, amount in total.quantities().floats().items():
+    held_amounts = held.quantities().to_floats()
+    for name, amount in total.quantities().to_floats().items():
         yield f"allocator/mesos/resources/{name}/total", amount
         yield f"allocator/mesos/resources/{name}/offered_or_allocated", held_amounts.get(name, 0.0)
 
 
-def _roles(state: State, total: Resources, held: Resources) -> Iterator[tuple[str, float]]:
+def _collect_role_metrics(state: State, total: Resources, held: Resources) -> Iterator[tuple[str, float]]:
     """Yield each role's dominant share, and each quota together with how much of it is offered or in use.
 
     The dominant share is the largest fraction of any of the cluster's resources that a role and its subroles hold.
     """
     amounts, by_role = total.quantities(), held.allocations()
     for role in dict.fromkeys(role for framework in state.frameworks.values() for role in framework.roles):
-        held_amounts = held_below(by_role, role).quantities()
+        held_amounts = sum_with_subroles(by_role, role).quantities()
         shares = [held_amounts.get(name, 0) / amount for name, amount in amounts.items()]
         yield f"allocator/mesos/roles/{role}/shares/dominant", max(shares, default=0.0)
 
     for role, quota in state.quotas.items():
-        role_holds = held_below(by_role, role).quantities().floats()
+        role_holds = sum_with_subroles(by_role, role).quantities().to_floats()
         for kind, scalars in (("guarantee", quota.guarantees), ("limit", quota.limits)):
             for name, scalar in scalars.items():
                 yield f"allocator/mesos/quota/roles/{role}/resources/{name}/{kind}", scalar.value
@@ -252,7 +258,7 @@ def _roles(state: State, total: Resources, held: Resources) -> Iterator[tuple[st
                 )
 
 
-def _queues_and_timings(state: State) -> Iterator[tuple[str, float]]:
+def _collect_internal_metrics(state: State) -> Iterator[tuple[str, float]]:
     """Yield the queue lengths, timings and other metrics of the master's allocator and registrar."""
     timings = state.timings
     yield "allocator/event_queue_dispatches", 0  # there is no queue
@@ -260,7 +266,7 @@ def _queues_and_timings(state: State) -> Iterator[tuple[str, float]]:
     yield "allocator/mesos/allocation_runs", timings.allocation.count
     yield from timings.allocation.metrics("allocator/mesos/allocation_run_ms")
     yield from timings.allocation_latency.metrics("allocator/mesos/allocation_run_latency_ms")
-    for role, active in state.allocator.filters().items():
+    for role, active in state.allocator.count_filters().items():
         yield f"allocator/mesos/offer_filters/roles/{role}/active", active
 
     yield "registrar/log/recovered", state.elected is not None
@@ -270,7 +276,7 @@ def _queues_and_timings(state: State) -> Iterator[tuple[str, float]]:
     yield from islice(timings.fetch.metrics("registrar/state_fetch_ms"), 1)  # only the latest value, no statistics
 
 
-def _framework(framework: Framework, active: Counter[TaskState]) -> dict[str, float]:
+def _collect_framework_metrics(framework: Framework, active: Counter[TaskState]) -> dict[str, float]:
     """Return one framework's metrics: its calls, events, offers, operations, tasks and suppressed roles.
 
     `active` has the number of the framework's current and unreachable tasks in each state.

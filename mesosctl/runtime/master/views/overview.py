@@ -11,11 +11,11 @@ from collections.abc import Mapping
 from itertools import chain
 from typing import Any
 
-from mesosctl.runtime.http.pieces import Later, Listed, at_once, in_turn, in_turns
+from mesosctl.runtime.http.pieces import Later, Listed, map_at_once, map_in_turns, run_in_turn
 from mesosctl.runtime.master.records import Framework, MasterTask, RegisteredAgent
 from mesosctl.runtime.master.state import State
-from mesosctl.runtime.master.views.agents import agent_view, recovered_agent_view
-from mesosctl.runtime.master.views.frameworks import framework_summary, framework_view
+from mesosctl.runtime.master.views.agents import make_agent_view, make_recovered_agent_view
+from mesosctl.runtime.master.views.frameworks import make_framework_summary, make_framework_view
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.protocol.tasks import TaskState
 
@@ -36,7 +36,7 @@ _COUNTED = (
 """The task states for which `/state-summary` reports a count."""
 
 
-def state_view(state: State, version: Json, flags: Mapping[str, str] | None, listed: Listed = at_once) -> Json:
+def make_state_view(state: State, version: Json, flags: Mapping[str, str] | None, listed: Listed = map_at_once) -> Json:
     """Return the response of `/state`: the master itself, its agents, and its frameworks with their tasks.
 
     `version` is the response of `/version`. `flags` has the master's flags, or is None if the caller may not see them.
@@ -61,24 +61,24 @@ def state_view(state: State, version: Json, flags: Mapping[str, str] | None, lis
         view |= {name: flags[name] for name in ("cluster", "log_dir") if name in flags} | {"flags": flags}
 
     return view | {
-        "slaves": listed(agent_view, state.agents.values()),
-        "recovered_slaves": listed(recovered_agent_view, state.recovered.values()),
-        "frameworks": [framework_view(framework, listed) for framework in state.frameworks.values()],
-        "completed_frameworks": [framework_view(framework, listed) for framework in state.completed.values()],
+        "slaves": listed(make_agent_view, state.agents.values()),
+        "recovered_slaves": listed(make_recovered_agent_view, state.recovered.values()),
+        "frameworks": [make_framework_view(framework, listed) for framework in state.frameworks.values()],
+        "completed_frameworks": [make_framework_view(framework, listed) for framework in state.completed.values()],
         "orphan_tasks": [],
         "unregistered_frameworks": [],
     }
 
 
-async def summary_view(state: State) -> Json:
+async def make_summary_view(state: State) -> Json:
     """Return the response of `/state-summary`: each agent and framework, with the number of its tasks in each state.
 
     The tasks are counted in small steps, so that other requests can be served in between.
     """
-    agent_tallies: defaultdict[str, _Tasks] = defaultdict(_Tasks)
-    framework_tallies: defaultdict[str, _Tasks] = defaultdict(_Tasks)
+    agent_tallies: defaultdict[str, _TaskTally] = defaultdict(_TaskTally)
+    framework_tallies: defaultdict[str, _TaskTally] = defaultdict(_TaskTally)
 
-    def count(task: MasterTask) -> None:
+    def count_task(task: MasterTask) -> None:
         for tally, other in (
             (agent_tallies[task.agent_id], task.framework_id),
             (framework_tallies[task.framework_id], task.agent_id),
@@ -88,25 +88,25 @@ async def summary_view(state: State) -> Json:
 
     frameworks = tuple(state.frameworks.values())
     tasks = (chain(owner.tasks.values(), owner.unreachable.values(), owner.completed) for owner in frameworks)
-    await in_turns(count, await in_turn(lambda: tuple(chain.from_iterable(tasks))))
+    await map_in_turns(count_task, await run_in_turn(lambda: tuple(chain.from_iterable(tasks))))
 
-    def agent_summary(agent: RegisteredAgent) -> Json:
+    def summarize_agent(agent: RegisteredAgent) -> Json:
         tasks = agent_tallies[agent.id]
-        return agent_view(agent) | tasks.counts() | {"framework_ids": list(tasks.others)}
+        return make_agent_view(agent) | tasks.to_json() | {"framework_ids": list(tasks.others)}
 
-    def summary(framework: Framework) -> Json:
+    def summarize_framework(framework: Framework) -> Json:
         tasks = framework_tallies[framework.id]
-        return framework_summary(framework) | tasks.counts() | {"slave_ids": list(tasks.others)}
+        return make_framework_summary(framework) | tasks.to_json() | {"slave_ids": list(tasks.others)}
 
     info = state.options.info
     return {
         "hostname": info.hostname,
-        "slaves": Later(agent_summary, state.agents.values()),
-        "frameworks": [summary(live_framework) for live_framework in frameworks],
+        "slaves": Later(summarize_agent, state.agents.values()),
+        "frameworks": [summarize_framework(live_framework) for live_framework in frameworks],
     }
 
 
-class _Tasks:
+class _TaskTally:
     """Counts the tasks of one agent or one framework by their state."""
 
     def __init__(self) -> None:
@@ -116,5 +116,5 @@ class _Tasks:
         framework.
         """
 
-    def counts(self) -> Json:
+    def to_json(self) -> Json:
         return {state.value: self.states[state] for state in _COUNTED}

@@ -12,16 +12,16 @@ from dataclasses import dataclass
 from typing import Any
 
 from mesosctl.runtime.authorization import Permit
-from mesosctl.runtime.http.pieces import batches, in_turns
+from mesosctl.runtime.http.pieces import batches, map_in_turns
 from mesosctl.runtime.master.records import NOTHING, Framework
 from mesosctl.runtime.master.state import State
-from mesosctl.runtime.master.views.frameworks import offered
+from mesosctl.runtime.master.views.frameworks import sum_offered_resources
 from mesosctl.runtime.protocol.resources import Value
-from mesosctl.runtime.resources import Quantities, Resources, counts
+from mesosctl.runtime.resources import Quantities, Resources, count_resources
 from mesosctl.runtime.resources.roles import is_below
 
 Json = dict[str, Any]
-_TOGETHER = 100
+_BATCH_SIZE = 100
 """How many `Resources` are added up in one step. Other requests can be served between steps."""
 
 
@@ -36,53 +36,53 @@ class RoleView:
     """The resources that frameworks use or are offered under this role and its subroles."""
 
 
-def known_roles(state: State) -> list[RoleView]:
+def list_known_roles(state: State) -> list[RoleView]:
     """Return all roles that the master knows, sorted by name."""
-    held = held_by_role(state)
+    held = sum_held_by_role(state)
     frameworks_by_role: dict[str, list[Framework]]
-    frameworks_by_role = {role: [] for role in (*state.weights, *state.quotas, *reserved_by_role(state))}
+    frameworks_by_role = {role: [] for role in (*state.weights, *state.quotas, *sum_reserved_by_role(state))}
     for framework in state.frameworks.values():
         for role in framework.roles:
             frameworks_by_role.setdefault(role, []).append(framework)
 
     return [
-        RoleView(name, state.weights.get(name, 1.0), frameworks, held_below(held, name))
+        RoleView(name, state.weights.get(name, 1.0), frameworks, sum_with_subroles(held, name))
         for name, frameworks in sorted(frameworks_by_role.items())
     ]
 
 
-async def total_in_turns(parts: Iterable[Resources]) -> Resources:
+async def sum_in_batches(parts: Iterable[Resources]) -> Resources:
     """Return the sum of `parts`, letting other asyncio tasks run in between. `parts` is copied before the first
     pause.
     """
-    return Resources.total(await in_turns(Resources.total, batches(tuple(parts), _TOGETHER)))
+    return Resources.total(await map_in_turns(Resources.total, batches(tuple(parts), _BATCH_SIZE)))
 
 
-def held_by_role(state: State) -> dict[str, Resources]:
+def sum_held_by_role(state: State) -> dict[str, Resources]:
     """Return the resources that frameworks use or are offered, by the role that they are allocated to."""
     used = (framework.used for framework in state.frameworks.values())
-    return (Resources.total(used) + offered(state.offers.values())).allocations()
+    return (Resources.total(used) + sum_offered_resources(state.offers.values())).allocations()
 
 
-def held_below(held: Mapping[str, Resources], role: str) -> Resources:
+def sum_with_subroles(held: Mapping[str, Resources], role: str) -> Resources:
     """Return what a role and all its subroles hold together. `held` has the resources of each single role."""
     return Resources.total(resources for name, resources in held.items() if name == role or is_below(name, role))
 
 
-def reserved_by_role(state: State) -> dict[str, Resources]:
+def sum_reserved_by_role(state: State) -> dict[str, Resources]:
     return Resources.total(agent.total for agent in state.agents.values()).reservations()
 
 
-def roles_view(state: State, permit: Permit) -> Json:
+def make_roles_view(state: State, permit: Permit) -> Json:
     """Return the response of `/roles`, with only the roles that the caller is authorized to see."""
-    visible_roles = (role for role in known_roles(state) if permit.allows("view_roles", role.name))
-    reserved = reserved_by_role(state)
-    return {"roles": [_view(state, role, reserved.get(role.name, NOTHING)) for role in visible_roles]}
+    visible_roles = (role for role in list_known_roles(state) if permit.allows("view_roles", role.name))
+    reserved = sum_reserved_by_role(state)
+    return {"roles": [_make_role_entry(state, role, reserved.get(role.name, NOTHING)) for role in visible_roles]}
 
 
-def _view(state: State, role: RoleView, reserved: Resources) -> Json:
+def _make_role_entry(state: State, role: RoleView, reserved: Resources) -> Json:
     """Return one role's entry in `/roles`: its weight, quota, resources and frameworks."""
-    in_offers = offered(offer for offer in state.offers.values() if offer.role == role.name)
+    in_offers = sum_offered_resources(offer for offer in state.offers.values() if offer.role == role.name)
     used = role.held - in_offers
     quota = state.quotas.get(role.name)
 
@@ -91,23 +91,23 @@ def _view(state: State, role: RoleView, reserved: Resources) -> Json:
         "weight": role.weight,
         "quota": {
             "role": role.name,
-            "guarantee": _amounts(quota.guarantees.items() if quota else ()),
-            "limit": _amounts(quota.limits.items() if quota else ()),
-            "consumed": _consumed(used, reserved).floats(),
+            "guarantee": _unwrap_scalars(quota.guarantees.items() if quota else ()),
+            "limit": _unwrap_scalars(quota.limits.items() if quota else ()),
+            "consumed": _compute_quota_consumption(used, reserved).to_floats(),
         },
-        "resources": counts(role.held),
-        "allocated": counts(used),
-        "offered": counts(in_offers),
-        "reserved": counts(reserved),
+        "resources": count_resources(role.held),
+        "allocated": count_resources(used),
+        "offered": count_resources(in_offers),
+        "reserved": count_resources(reserved),
         "frameworks": [framework.id for framework in role.frameworks],
     }
 
 
-def _amounts(scalars: Iterable[tuple[str, Value.Scalar]]) -> dict[str, float]:
+def _unwrap_scalars(scalars: Iterable[tuple[str, Value.Scalar]]) -> dict[str, float]:
     return {name: scalar.value for name, scalar in scalars}
 
 
-def _consumed(used: Resources, reserved: Resources) -> Quantities:
+def _compute_quota_consumption(used: Resources, reserved: Resources) -> Quantities:
     """Return what counts against a role's quota: all its reservations, plus the unreserved resources that it uses.
 
     Reservations count whether or not they are used. Unreserved resources that are revocable do not count.

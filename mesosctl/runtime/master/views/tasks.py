@@ -11,29 +11,29 @@ from itertools import islice
 from typing import Any
 
 from mesosctl.runtime import views
-from mesosctl.runtime.http.pieces import Later, batches, in_turn, in_turns
+from mesosctl.runtime.http.pieces import Later, batches, map_in_turns, run_in_turn
 from mesosctl.runtime.master.records import MasterExecutor, MasterTask
-from mesosctl.runtime.resources import summary
-from mesosctl.runtime.secret_values import redacted
+from mesosctl.runtime.resources import summarize_resources
+from mesosctl.runtime.secret_values import redact_secrets
 
 Json = dict[str, Any]
-_TOGETHER = 1000
+_BATCH_SIZE = 1000
 """How many tasks are sorted in one step. Other requests can be served between steps."""
 
 
-def task_view(task: MasterTask) -> Json:
+def make_task_view(task: MasterTask) -> Json:
     return views.task_view(task.info, task.framework_id, task.executor_id, task.state, task.resources, task.statuses)
 
 
-def executor_view(executor: MasterExecutor) -> Json:
+def make_executor_view(executor: MasterExecutor) -> Json:
     """Return an executor's entry in `/state`, without the values of its secrets."""
-    info = redacted(executor.info)
+    info = redact_secrets(executor.info)
     view: Json = {
         "executor_id": executor.id,
         "name": info.name or "",
         "framework_id": executor.framework_id,
         "slave_id": executor.agent_id,
-        "resources": summary(executor.resources),
+        "resources": summarize_resources(executor.resources),
     }
 
     for name in ("type", "command", "source", "container", "discovery"):
@@ -60,27 +60,27 @@ async def select_tasks(
     means no limit. `framework_id`, `task_id` and `matches` are optional filters.
     """
 
-    def asked_for(task: MasterTask) -> bool:
+    def is_requested(task: MasterTask) -> bool:
         if framework_id not in (None, "", "*", task.framework_id):
             return False
         if task_id not in (None, "", task.id):
             return False
         return matches is None or matches(task)
 
-    def run(tasks: Iterable[MasterTask]) -> list[MasterTask]:
-        return sorted(filter(asked_for, tasks), key=_began, reverse=not ascending)
+    def filter_and_sort(tasks: Iterable[MasterTask]) -> list[MasterTask]:
+        return sorted(filter(is_requested, tasks), key=_get_first_status_time, reverse=not ascending)
 
     # Sort in batches and merge them, because one sort of all tasks would delay other requests.
-    all_tasks = await in_turn(lambda: tuple(tasks))
-    sorted_batches = await in_turns(run, batches(all_tasks, _TOGETHER))
-    ordered = merge(*sorted_batches, key=_began, reverse=not ascending)
+    all_tasks = await run_in_turn(lambda: tuple(tasks))
+    sorted_batches = await map_in_turns(filter_and_sort, batches(all_tasks, _BATCH_SIZE))
+    ordered = merge(*sorted_batches, key=_get_first_status_time, reverse=not ascending)
 
     end = None if limit == -1 else offset + limit
     # Merge only up to the end of the page. A negative offset or end counts from the last task, so it needs them all.
     needed_count = None if end is None or min(offset, end) < 0 else end
-    first_tasks = await in_turns(lambda task: task, islice(ordered, needed_count))
-    return Later(task_view, first_tasks[offset:end])
+    first_tasks = await map_in_turns(lambda task: task, islice(ordered, needed_count))
+    return Later(make_task_view, first_tasks[offset:end])
 
 
-def _began(task: MasterTask) -> float:
+def _get_first_status_time(task: MasterTask) -> float:
     return (task.statuses[0].timestamp or 0.0) if task.statuses else 0.0

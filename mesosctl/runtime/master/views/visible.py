@@ -25,7 +25,7 @@ from mesosctl.runtime.master.state import State
 _ACTIONS = ("view_frameworks", "view_tasks", "view_executors")
 
 
-def visible(state: State, permit: Permit) -> State:
+def filter_state(state: State, permit: Permit) -> State:
     """Return a copy of the state with only what the caller may see, or the state itself if no ACL restricts viewing.
 
     The copy is shallow and does not follow all later changes, so read it immediately.
@@ -37,47 +37,55 @@ def visible(state: State, permit: Permit) -> State:
 
     filtered = copy(state)
     filtered.frameworks = {
-        framework.id: _visible(framework, permit) for framework in state.frameworks.values() if _sees(permit, framework)
+        framework.id: _filter_framework(framework, permit)
+        for framework in state.frameworks.values()
+        if _may_see_framework(permit, framework)
     }
     filtered.completed = {
-        framework.id: _visible(framework, permit) for framework in state.completed.values() if _sees(permit, framework)
+        framework.id: _filter_framework(framework, permit)
+        for framework in state.completed.values()
+        if _may_see_framework(permit, framework)
     }
     return filtered
 
 
-def sees(state: State, permit: Permit, change: Change) -> bool:
+def may_see_change(state: State, permit: Permit, change: Change) -> bool:
     """Return whether a caller may receive the event for a change. Only those of tasks and frameworks are restricted."""
     match change:
         case TaskAdded(task) | TaskUpdated(task, _):
             framework = state.frameworks.get(task.framework_id) or state.completed.get(task.framework_id)
-            return framework is not None and _sees(permit, framework) and _sees_task(permit, framework, task)
+            return (
+                framework is not None
+                and _may_see_framework(permit, framework)
+                and _may_see_task(permit, framework, task)
+            )
         case FrameworkAdded(framework) | FrameworkUpdated(framework) | FrameworkRemoved(framework):
-            return _sees(permit, framework)
+            return _may_see_framework(permit, framework)
     return True
 
 
-def _visible(framework: Framework, permit: Permit) -> Framework:
+def _filter_framework(framework: Framework, permit: Permit) -> Framework:
     """Return a shallow copy of a framework that has only the tasks and executors that the caller may see."""
     filtered = copy(framework)
-    filtered.tasks = {key: task for key, task in framework.tasks.items() if _sees_task(permit, framework, task)}
+    filtered.tasks = {key: task for key, task in framework.tasks.items() if _may_see_task(permit, framework, task)}
     filtered.unreachable = {
-        key: task for key, task in framework.unreachable.items() if _sees_task(permit, framework, task)
+        key: task for key, task in framework.unreachable.items() if _may_see_task(permit, framework, task)
     }
-    filtered.completed = deque(task for task in framework.completed if _sees_task(permit, framework, task))
+    filtered.completed = deque(task for task in framework.completed if _may_see_task(permit, framework, task))
     filtered.executors = {
-        key: executor for key, executor in framework.executors.items() if _sees_executor(permit, framework, executor)
+        key: executor for key, executor in framework.executors.items() if _may_see_executor(permit, framework, executor)
     }
     return filtered
 
 
-def _sees(permit: Permit, framework: Framework) -> bool:
+def _may_see_framework(permit: Permit, framework: Framework) -> bool:
     return permit.allows("view_frameworks", framework.info.user)
 
 
-def _sees_task(permit: Permit, framework: Framework, task: MasterTask) -> bool:
+def _may_see_task(permit: Permit, framework: Framework, task: MasterTask) -> bool:
     return permit.allows("view_tasks", user_of_task(task.info, framework.info))
 
 
-def _sees_executor(permit: Permit, framework: Framework, executor: MasterExecutor) -> bool:
+def _may_see_executor(permit: Permit, framework: Framework, executor: MasterExecutor) -> bool:
     command = executor.info.command
     return permit.allows("view_executors", (command.user if command else None) or framework.info.user)
