@@ -36,7 +36,8 @@ def take_over(
     if output != "-":
         refuse_existing(path)
 
-    given_hosts = targets(expanded(hosts))
+    arguments = expanded(hosts)
+    given_hosts = targets(arguments)
     cluster = provisional_cluster(name or "mesos", given_hosts, key_file, path)
     ask_passwords(options)
     with watch("init", [host.name for host in cluster.hosts], [], options, quiet=True) as listener:
@@ -47,7 +48,7 @@ def take_over(
 
     surveyed_hosts = [
         takeover.Read(target, "=" in argument, surveys[target.name])
-        for target, argument in zip(given_hosts, hosts, strict=True)
+        for target, argument in zip(given_hosts, arguments, strict=True)
     ]
     draft, unread_hosts = takeover.describe(surveyed_hosts, name, key_file)
     text = inventory.text(draft, unread_hosts, path)

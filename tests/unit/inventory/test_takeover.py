@@ -12,10 +12,13 @@ import re
 import subprocess
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import yaml
 
+from mesosctl.cli.common import RunOptions
+from mesosctl.cli.setup import takeover as takeover_command
 from mesosctl.engine.scripts import TELL
 from mesosctl.errors import MesosctlError
 from mesosctl.facts.answer import PrintedValues
@@ -150,3 +153,19 @@ def test_hosts_without_a_cluster_are_no_cluster(tmp_path: Path) -> None:
     read = cluster.Read(targets(["192.0.2.1"])[0], False, survey.Survey(hostname="web"))
     with pytest.raises(MesosctlError, match="no ZooKeeper, Mesos or Marathon"):
         cluster.describe([read], None)
+
+
+def test_the_hosts_may_be_given_as_a_range(tmp_path, monkeypatch, capsys):
+    def survey_hosts(provisional, _listener):
+        recordings = {address: name for name, address in KINDS["guide"].items()}
+        surveys = {
+            host.name: surveyed("guide", recordings[host.address], tmp_path / host.name) for host in provisional.hosts
+        }
+        return surveys, SimpleNamespace(failed=False, interrupted=False)
+
+    monkeypatch.setattr(takeover_command, "survey_hosts", survey_hosts)
+
+    takeover_command.take_over(["172.30.1.[11:12]"], None, None, "-", RunOptions())
+
+    written = yaml.safe_load(capsys.readouterr().out)
+    assert written == yaml.safe_load((CASES / "guide" / "inventory.yaml").read_text())
