@@ -142,7 +142,13 @@ def start(*, keep: bool) -> DevCluster:
             started = {program: _started(process) for program, process in processes.items()}
             stop(
                 DevCluster(
-                    processes=processes, started=started, urls=urls, folder=str(folder), keep=keep, docker=docker
+                    processes=processes,
+                    started=started,
+                    urls=urls,
+                    folder=str(folder),
+                    keep=keep,
+                    docker=docker,
+                    docker_socket=docker_socket,
                 )
             )
         raise

@@ -1,0 +1,24 @@
+"""Tests how the start of a local cluster cleans up after Ctrl-C. No program is started."""
+
+from __future__ import annotations
+
+import pytest
+
+from mesosctl import dev
+
+
+def test_an_interrupted_start_removes_containers_from_the_engine_in_use(tmp_path, monkeypatch):
+    def interrupt(*_arguments):
+        raise KeyboardInterrupt
+
+    cleaned_sockets = []
+    docker_socket = str(tmp_path / "docker.sock")
+    monkeypatch.setattr(dev, "state_home", lambda: tmp_path)
+    monkeypatch.setattr(dev, "reachable_socket", lambda: docker_socket)
+    monkeypatch.setattr(dev, "_spawn", interrupt)
+    monkeypatch.setattr(dev, "remove_containers", lambda path, _work_dir: cleaned_sockets.append(path))
+
+    with pytest.raises(KeyboardInterrupt):
+        dev.start(keep=False)
+
+    assert cleaned_sockets == [docker_socket]
