@@ -223,20 +223,22 @@ def registered(cluster: Cluster, host: Host) -> str:
     credential for the masters, and its agent is the bundled one, whose report is reliable.
     """
     agent_check = f"""{agent_metrics(cluster, host)} | grep -q '"slave/registered":1'"""
-    return agent_check if logins.are_used(cluster) else f"{agent_check} && {_listed(cluster)}"
+    if logins.are_used(cluster):
+        return agent_check
+    return f"{agent_check} && {_listed(cluster, cluster.agent(host).work_dir)}"
 
 
 @once_per_cluster
-def _listed(cluster: Cluster) -> str:
+def _listed(cluster: Cluster, work_dir: str) -> str:
     """Return a shell command for an agent's host that succeeds if the leading master is connected to that agent.
 
-    The command reads the agent's id from its work_dir, and asks each master about that agent only, because the list of
+    The command reads the agent's id from `work_dir`, and asks each master about that agent only, because the list of
     all agents is long. Masters that do not lead answer with a redirect. A drained agent is never `active`, so
     `deactivated` counts too. So does a response of 401 or 403: if the masters reject the host's credential, the agent's
     own report has to do.
     """
     flags = agent_flags(cluster, cluster.with_role(Role.AGENT)[0])
-    agent_id = f'"$(basename "$(readlink {sh(flags["work_dir"])}/meta/slaves/latest)")"'
+    agent_id = f'"$(basename "$(readlink {sh(work_dir)}/meta/slaves/latest)")"'
     agent_credentials = {"http_credentials": flags.get("http_credentials", "")}
 
     queries = [

@@ -109,6 +109,16 @@ class TestWhetherAnAgentIsRegistered:
         }
         assert self.ready(cluster) is registered
 
+    def test_the_id_is_read_from_the_work_dir_of_the_agent_itself(self, both):
+        handler, cluster = both
+        handler.bodies = {"/metrics/snapshot": '{"slave/registered":1.0}', "/slaves?slave_id=S7": '{"active":true}'}
+        first = Host(name="a1", address="127.0.0.1", roles=frozenset({Role.AGENT}), work_dir="/nonexistent")
+        cluster = replace(cluster, hosts=(first, *cluster.hosts))
+
+        checks = [mesos_service.agent(cluster, host, assumed("debian")).ready for host in cluster.hosts]
+
+        assert [subprocess.run(["sh", "-c", check]).returncode for check in checks] == [1, 0]
+
     def test_one_that_looks_for_a_master_is_not(self, both: tuple[type[Master], Cluster]) -> None:
         handler, cluster = both
         handler.bodies = {"/metrics/snapshot": '{"slave/registered":0.0}', "/slaves?slave_id=S7": '{"active":true}'}
