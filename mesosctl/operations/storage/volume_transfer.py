@@ -39,7 +39,7 @@ from mesosctl.operations.storage.volume_users import NO_STOP, WAIT_SECONDS, Paus
 from mesosctl.operations.storage.volumes import measured_holdings, require_reports, volume_name
 from mesosctl.shared.marathon_model import parse_app, parse_pod
 from mesosctl.shared.marathon_model.answers.residents import Resident
-from mesosctl.shared.marathon_model.volume_changes import defined_sizes
+from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, defined_sizes
 from mesosctl.shared.marathon_model.volume_names import volume_name_for
 
 
@@ -71,6 +71,17 @@ class VolumeChoice:
             f"{self.owner} has {len(named)} volumes" if named else f"{self.owner} has no volume {self.name}",
             fix=f"choose one with --volume and --limit, or give its id in place of the app:{choices}",
         )
+
+    def require_one_defined(self, definition: Spec) -> None:
+        """Raise RefusedError unless this selects exactly one of the volumes in an app's or pod's definition."""
+        defined = list(_volume_sizes(definition))
+        named = [name for name in defined if not self.name or name in (self.name, volume_name_for(self.name))]
+        if len(named) != 1:
+            app = definition["id"]
+            raise RefusedError(
+                f"{app} has {len(named)} volumes" if named else f"{app} has no volume {self.name}",
+                fix=f"choose one with --volume: {', '.join(defined)}",
+            )
 
     def _is_name_of(self, volume: StoredVolume) -> bool:
         """Return whether `name` refers to this volume.
@@ -239,7 +250,10 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
 
         if any(resident.app == app for resident in users.residents) or not context.is_whole:
             raise RefusedError(f"these agents have no volume of {app}", fix=f"mesosctl app show {app} says where it is")
-        return ImportPlan(question=f"Import into {app}?", app=app, volume=None, definition=_resident_app(app, context))
+
+        definition = _resident_app(app, context)
+        self.choice.require_one_defined(definition)
+        return ImportPlan(question=f"Import into {app}?", app=app, volume=None, definition=definition)
 
     def _plan_successor(self, orphan: StoredVolume, users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         """Plan an import into an app whose volume is an orphan.
@@ -344,8 +358,13 @@ def _fill_of(plan: ImportPlan, context: ClusterReader) -> Fill:
 
 def _largest_volume(definition: Spec) -> int:
     """Return the size in bytes of the largest persistent volume in an app's or pod's definition."""
+    return _bytes(max(_volume_sizes(definition).values(), default=0))
+
+
+def _volume_sizes(definition: Spec) -> VolumeSizes:
+    """Return the size in megabytes of each persistent volume in an app's or pod's definition, by its name."""
     written = definition_of(definition)
-    return _bytes(max(defined_sizes(parse_pod(written) if is_pod(written) else parse_app(written)).values(), default=0))
+    return defined_sizes(parse_pod(written) if is_pod(written) else parse_app(written))
 
 
 def _bytes(megabytes: float | None) -> int:

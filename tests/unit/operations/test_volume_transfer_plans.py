@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.clients.residents import Residents, ResidentsUnsupported
+from mesosctl.operations.storage import volume_transfer
 from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident, SiteVolume, VolumeSite
 from tests.unit.operations.every_operation import hosts, master, mesosctl
 from tests.unit.operations.sample_volumes import agents, live, plain_tar, report, trashed
@@ -117,3 +118,26 @@ def test_the_list_marks_a_volume_that_is_larger_than_its_size(mesosctl, agents):
     assert "larger than its size" in done.err
     listed = json.loads(mesosctl("volume list -o json").out)["volumes"]
     assert [volume["over_size"] for volume in listed] == [False, True]
+
+
+@pytest.mark.parametrize(
+    ("option", "exit_code", "problem"),
+    [
+        ("--volume logs", 4, "/db has no volume logs"),
+        ("", 4, "/db has 2 volumes"),
+        ("--volume data", 2, ""),
+        ("--volume /var/log", 2, ""),
+    ],
+)
+def test_an_import_checks_the_name_before_it_creates_volumes(
+    mesosctl, agents, marathon, monkeypatch, option, exit_code, problem
+):
+    volumes = [{"containerPath": name, "mode": "RW", "persistent": {"size": 64}} for name in ("data", "var-log")]
+    definition = {"id": "/db", "cmd": "true", "container": {"type": "MESOS", "volumes": volumes}}
+    monkeypatch.setattr(volume_transfer, "_resident_app", lambda *_: definition)
+    other = live(app="/other")
+    report(agents, other)
+    marathon.append(instance(other))
+    Path("db.tar").write_bytes(plain_tar())
+
+    assert problem in mesosctl(f"volume import db db.tar {option} -n", exit_code).err
