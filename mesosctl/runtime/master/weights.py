@@ -25,6 +25,8 @@ class Weights:
     def __init__(self, state: State, offers: Offers) -> None:
         self._state = state
         self._offers = offers
+        self._unstored_weights: dict[str, float] = {}
+        """The weights from the flag `--weights` that are in effect, but not in the registry yet."""
 
     def infos(self) -> tuple[WeightInfo, ...]:
         return tuple(WeightInfo(role=role, weight=weight) for role, weight in self._state.weights.items())
@@ -49,14 +51,18 @@ class Weights:
                 raise Refusal(400, f"{_ERROR_PREFIX} for role '{role}': {problem}")
             new_weights[role] = info.weight
 
+        # The next leader ignores `--weights` once the registry has any weight, so the first change stores those too.
+        weights_to_store = self._unstored_weights | new_weights
+
         def take_effect() -> None:
+            self._unstored_weights = {}
             self._state.weights |= new_weights
             self._state.allocator.update_weights(new_weights)
             if any(role in framework.roles for framework in self._state.frameworks.values() for role in new_weights):
                 self._offers.rescind_all()
                 self._offers.allocate_soon()
 
-        records = (Record(WEIGHTS, role, WeightInfo(weight, role)) for role, weight in new_weights.items())
+        records = (Record(WEIGHTS, role, WeightInfo(weight, role)) for role, weight in weights_to_store.items())
         return RegistryChange(tuple(records), take_effect)
 
     def recover(self) -> None:
@@ -66,5 +72,5 @@ class Weights:
         """
         recovered = self._state.registrar.read_recovered(WEIGHTS)
         self._state.weights = {role: info.weight for role, info in recovered.items()}
-        if not recovered:
-            self._state.weights = dict(self._state.options.weights)
+        self._unstored_weights = {} if recovered else dict(self._state.options.weights)
+        self._state.weights |= self._unstored_weights

@@ -250,6 +250,14 @@ def test_the_flag_for_weights_counts_until_operators_set_any() -> None:
     assert cluster.master.weights.infos() == (WeightInfo(role="c", weight=3.0),)
 
 
+def test_the_weights_of_the_flag_survive_a_failover_after_an_operator_has_set_another():
+    flag = {"a": 2.0, "c": 3.0}
+    cluster = Cluster(weights=flag)
+    cluster.master.commit(cluster.master.weights.update([WeightInfo(role="a", weight=5.0)]))
+
+    assert Cluster(cluster.registry, weights=flag).master.state.weights == {"a": 5.0, "c": 3.0}
+
+
 def test_nothing_is_done_before_it_is_durable() -> None:
     cluster, seen = Cluster(), list[int]()
     cluster.holds_writes = True
