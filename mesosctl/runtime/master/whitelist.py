@@ -23,7 +23,8 @@ def read(path: str) -> Hostnames:
     """Return the host names in the file. As in Apache Mesos, the path `*` means all agents. Raises OSError."""
     if path == "*":
         return None
-    lines = Path(path).read_text().splitlines()
+    # A line that is not valid UTF-8 matches no agent, and the other lines still count.
+    lines = Path(path).read_text(encoding="utf-8", errors="replace").splitlines()
     return frozenset(line.strip() for line in lines if line.strip())
 
 

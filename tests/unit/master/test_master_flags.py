@@ -184,6 +184,12 @@ def test_the_whitelist_is_read_again(tmp_path: Path) -> None:
     assert whitelist.read("*") is None
 
 
+def test_a_line_of_the_whitelist_that_is_not_utf8_does_not_affect_the_others(tmp_path):
+    path = tmp_path / "agents"
+    path.write_bytes(b"a\ncaf\xe9\nb\n")
+    assert {"a", "b"} < whitelist.read(str(path))
+
+
 def test_agents_that_are_not_whitelisted_are_not_offered() -> None:
     cluster = Cluster()
     cluster.register()
