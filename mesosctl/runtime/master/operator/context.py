@@ -53,10 +53,17 @@ class MasterContext:
         Changes are made one at a time, so that `decide` sees the result of the earlier ones. A change is completed even
         if its client disconnects.
         """
-        async with self.changes:
-            done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-            self.master.commit(decide(), lambda: None if done.done() else done.set_result(None))
-            await done
+        done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        await self.changes.acquire()
+        try:
+            self.master.commit(decide(), lambda: done.set_result(None))
+        except BaseException:
+            self.changes.release()
+            raise
+
+        # A disconnect cancels this coroutine, but the next change must still wait until this one is in effect.
+        done.add_done_callback(lambda _: self.changes.release())
+        await asyncio.shield(done)
         return 200
 
 
