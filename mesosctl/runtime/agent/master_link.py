@@ -199,7 +199,7 @@ class MasterLink:
                 if await self._run_connection(session):
                     limit = self._backoff_factor
             except (aiohttp.ClientError, OSError, TimeoutError, msgspec.MsgspecError, ValueError) as error:
-                log.warning("Lost the master at %s: %s", self._url, error or type(error).__name__)
+                log.warning("Lost the master at %s: %s", self._url, str(error) or type(error).__name__)
                 is_refused = isinstance(error, aiohttp.ClientConnectorError) and isinstance(
                     error.os_error, ConnectionRefusedError
                 )

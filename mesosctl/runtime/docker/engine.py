@@ -276,7 +276,7 @@ class Engine:
                     raise EngineError(_parse_error_message(await reader.readline()), status)
                 close_on_failure.pop_all()
         except (OSError, EOFError, ValueError) as error:
-            raise EngineError(f"Docker engine at {self._socket}: {error or type(error).__name__}") from None
+            raise EngineError(f"Docker engine at {self._socket}: {str(error) or type(error).__name__}") from None
         return reader, writer
 
     async def resize_exec(self, id: str, rows: int, columns: int) -> None:
@@ -370,7 +370,7 @@ class Engine:
                     raise EngineError(_parse_error_message(await answer.read()), answer.status)
                 yield answer
         except (aiohttp.ClientError, OSError, ValueError) as error:
-            raise EngineAway(f"Docker engine at {self._socket}: {error or type(error).__name__}") from None
+            raise EngineAway(f"Docker engine at {self._socket}: {str(error) or type(error).__name__}") from None
 
 
 def _with_mac_of_network(body: Json) -> Json:

@@ -240,7 +240,7 @@ class Server:
         except Refusal as refusal:
             log.warning("Closing the connection of an agent: %s", refusal.text)
         except (RecordError, msgspec.MsgspecError, OSError, web.RequestPayloadError) as error:
-            log.warning("Closing the connection of an agent: %s", error or type(error).__name__)
+            log.warning("Closing the connection of an agent: %s", str(error) or type(error).__name__)
         finally:
             stream.close()
 

@@ -95,3 +95,15 @@ def test_a_call_after_closing_is_an_engine_error(tmp_path: Path) -> None:
             await engine.remove("c")
 
     with_engine(tmp_path, FakeEngine(), test)
+
+
+def test_an_error_without_a_message_is_reported_by_its_type(tmp_path, monkeypatch):
+    def time_out(*_arguments, **_options):
+        raise TimeoutError
+
+    async def test(engine):
+        monkeypatch.setattr("aiohttp.ClientSession.request", time_out)
+        with pytest.raises(EngineError, match=r": TimeoutError$"):
+            await engine.inspect("c")
+
+    with_engine(tmp_path, FakeEngine(None), test)
