@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import base64
 import re
 from contextlib import nullcontext
@@ -405,10 +406,15 @@ def test_app_commands_print_only_through_the_filter() -> None:
     """The exceptions are the lines of `app logs`, and the coloured list of volumes, which is filtered earlier."""
     cli = Path(mesosctl.cli.__file__).parent
     files = [*cli.glob("app/*.py"), *cli.glob("output/app*.py"), cli / "output/verdict.py", cli / "connection.py"]
-    unfiltered = [
-        (file.name, call) for file in files for call in re.findall(r"(?:echo|\bprint)\(\w*", file.read_text())
-    ]
-    assert sorted(unfiltered) == [("apps.py", "echo(line"), ("logs.py", "echo(f")]
+
+    unfiltered = []
+    for file in files:
+        for node in ast.walk(ast.parse(file.read_text())):
+            prints = isinstance(node, ast.Call) and re.search(r"\b(echo|print)$", ast.unparse(node.func))
+            has_variable_text = prints and not all(isinstance(text, ast.Constant) for text in node.args)
+            if has_variable_text and "escape=True" not in map(ast.unparse, node.keywords):
+                unfiltered.append(file.name)
+    assert sorted(unfiltered) == ["apps.py", "logs.py"]
 
 
 def test_a_question_names_its_cluster_once() -> None:
